@@ -14,7 +14,7 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-func TestJudge(t *testing.T) {
+func TestOnlyCertainDifferencesAreRestoredOrPublished(t *testing.T) {
 	const backup, edit, restored, later = 10, 20, 30, 40 // times
 	var (
 		folder  = index.Mismatch{Kind: index.OldFolder, AsOf: backup, Restored: restored}
@@ -61,7 +61,7 @@ func TestJudge(t *testing.T) {
 }
 
 // A crash leaves the folder one generation ahead of the state. So does a backup of a running node, but that is a copy.
-func TestFolderOneGenerationAhead(t *testing.T) {
+func TestFolderOneGenerationAheadIsARestoreOnlyIfCopied(t *testing.T) {
 	dir := t.TempDir()
 	name := filepath.Join(dir, folder.GenerationPath)
 	if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {

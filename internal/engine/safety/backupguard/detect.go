@@ -8,6 +8,9 @@ import (
 	"resonate/internal/folder/statefile"
 )
 
+// This file detects at the start whether the folder or the state was restored from a backup. generation.go describes
+// the whole.
+
 // A startState is what is known when the daemon starts.
 type startState struct {
 	Folder  *folder.Folder
@@ -15,14 +18,15 @@ type startState struct {
 	Unclean bool       // the machine may have lost power
 }
 
-// detect compares the folder's generation with the index. It returns how they mismatch, if they do, and the generation
-// that the folder has.
+// detect compares the folder's generation with that of the index. It returns the mismatch, which is zero if there is
+// none, and the folder's generation number. A difference of one can also result from a crash, and is then ignored
+// unless the file is a copy.
 func detect(s startState) (index.Mismatch, uint64) {
 	g, number := read(s.Folder.Root), s.Meta.Generation
 	if g.Number == 0 || number == 0 {
 		return index.Mismatch{}, g.Number
 	}
-	lostWrite := s.Unclean && !g.touched && number-g.Number == 1 // by a disk that ignores flushes
+	lostWrite := s.Unclean && !g.touched && number-g.Number == 1 // a disk that ignores flushes has lost it
 	leftByCrash := g.Number == number+1 && !s.Meta.Clean && !g.touched
 	switch {
 	case g.Number < number && !lostWrite:
@@ -35,8 +39,8 @@ func detect(s startState) (index.Mismatch, uint64) {
 	return index.Mismatch{}, g.Number
 }
 
-// currentCopy describes a copy of the folder that fits the state. The mismatch is stored, because the new inodes must
-// not mislead a restart during the first scan.
+// currentCopy returns the mismatch for a folder that is a copy, but has the generation of the index. That is stored
+// too, because the new inodes must not mislead a restart during the first scan.
 func (s startState) currentCopy(g stored) index.Mismatch {
 	m := g.oldFolder()
 	if m.Kind = index.Together; s.Folder.NewRoot || s.Folder.MayLackFiles {
@@ -51,7 +55,7 @@ func (s startState) stateIsUndated() bool {
 	return err == nil && !s.Folder.Portable && key.ModTime().UnixNano() > s.Meta.Written+int64(writeLag)
 }
 
-// oldFolder describes the old folder in which g was found.
+// oldFolder returns the mismatch for a folder that is older than the state, and has the generation g.
 func (g stored) oldFolder() index.Mismatch {
 	if g.undated() {
 		return index.Mismatch{Kind: index.OldFolder, AsOf: g.Time, Restored: index.Undated}
@@ -59,7 +63,8 @@ func (g stored) oldFolder() index.Mismatch {
 	return index.Mismatch{Kind: index.OldFolder, AsOf: g.Time, Restored: max(g.Time, g.info.CTime), Rounded: g.rounded()}
 }
 
-// oldState describes the folder in which g was found, for a state that is older. The folder may be a copy, too.
+// oldState returns the mismatch for a state that is older than the folder, which has the generation g. The folder may
+// be a copy, too.
 func (g stored) oldState() index.Mismatch {
 	m := index.Mismatch{Kind: index.OldState, AsOf: g.Synced}
 	if g.touched {

@@ -7,7 +7,10 @@ import (
 	"resonate/pkg/appfiles"
 )
 
-// Difference gathers what Judge needs to know of have, which was found at path. have is nil for a deletion.
+// This file collects the facts about one path that Judge (judge.go) decides on.
+
+// Difference collects the facts for Judge about a path. have and disk describe what was found there, and have is nil
+// for a deletion.
 func (g *Guard) Difference(path string, have *merkle.Attributes, disk index.Disk) Difference {
 	synced := g.Catalog.Tree.Get(path)
 	d := Difference{Synced: synced, Have: have, Disk: disk, Newer: g.newer(path), Withdrawn: g.withdrawn[path]}
@@ -46,8 +49,8 @@ func (g *Guard) newer(path string) bool {
 	return postdates(path, g.Catalog.Tree.Get(path))
 }
 
-// isCreated reports whether what is at path was created since the path was recorded. Without a record, that is since
-// the copy was made.
+// isCreated reports whether the file at path was created after the path was recorded, or, without a record, after the
+// copy was made. Where the disk has no creation times, it compares the inodes.
 func (g *Guard) isCreated(path string, disk index.Disk) bool {
 	recorded := g.Catalog.CurrentDisk(path)
 	born, err := g.Folder.Root.BirthTime(path)

@@ -2,10 +2,16 @@
 // differences between the two then mean. Without it they would look like a user's edits, and would roll back the newer
 // work on all other nodes.
 //
-// The folder and the index both store a generation, which grows with each commit. A backup of either brings back an
-// older one. That is the only evidence: package firstscan deals with a backup of the user's files alone.
+// The folder and the index both store a generation, a number that grows with each commit of changes. A backup of either
+// brings back an older one. That is the only evidence: package firstscan deals with a backup of the user's files alone.
+// A Guard goes through these states:
 //
-// detect.go decides whether the folder is an old copy, and Judge what each difference then means.
+//  1. No mismatch. Advance writes the next generation to the folder before the index is committed (guard.go).
+//  2. A mismatch is found, at the start (detect.go) or while the daemon runs (live.go). It is committed to the index
+//     before the old generation is overwritten, so a crash cannot destroy the evidence.
+//  3. The folder is scanned, and Judge classifies each difference (judge.go): it is published as an edit, replaced by
+//     the synced version, or held for the user.
+//  4. When no difference is held any more, the replica calls End.
 package backupguard
 
 import (
@@ -20,22 +26,25 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// A generation is what the folder knows of the last commit of the index. Times are in nanoseconds since 1970.
+// This file reads and writes the generation file in the folder. The file's own inode and times show whether it is the
+// original or a copy, and how exact the copy is.
+
+// A generation identifies the last commit of the index, as stored in the folder. Times are in nanoseconds since 1970.
 type generation struct {
 	Number uint64
-	Time   int64 // of the commit
+	Time   int64 // when the commit was made
 	Synced int64 // when a peer last had all of this node's changes
 }
 
-// writeLag is how much later than its Time the generation file is dated, unless a copy has changed its mtime.
+// writeLag is how much later than its Time the mtime of the generation file may be. A later mtime was set by a copy.
 const writeLag = 50 * time.Millisecond
 
 // generationFormat has a fixed length, so that the file can be overwritten in place. Its last field is the inode of the
 // file itself, which a copy does not keep.
 const generationFormat = "%020d %020d %020d %020d\n"
 
-// writeGenerationNow is writeGeneration for a generation of this moment. It writes again if the machine has stalled
-// meanwhile: a file that is dated much later than its Time looks like a copy that has not kept its dates.
+// writeGenerationNow calls writeGeneration with the current time. If the write took longer than writeLag, it writes
+// again, because the file would otherwise look like a copy that has not kept its mtime.
 func writeGenerationNow(root *safefs.Root, number uint64, synced int64) (err error) {
 	for range 4 {
 		now := time.Now()
@@ -50,7 +59,7 @@ func writeGenerationNow(root *safefs.Root, number uint64, synced int64) (err err
 // writeGeneration stores g in the folder. It does not sync: the caller syncs the folder before it commits the index, so
 // the folder is never behind the index after a loss of power.
 func writeGeneration(root *safefs.Root, g generation) error {
-	if info, err := root.Lstat(folder.GenerationPath); err == nil && info.Links > 1 { // a snapshot by cp -al keeps its own
+	if info, err := root.Lstat(folder.GenerationPath); err == nil && info.Links > 1 { // do not write through a hard link of cp -al
 		if err := root.Remove("commit.generation", folder.GenerationPath); err != nil {
 			return err
 		}
@@ -69,15 +78,15 @@ func writeGeneration(root *safefs.Root, g generation) error {
 	return errors.Join(err, f.Close())
 }
 
-// A stored generation is one that was found in the folder. Its Number is 0 if there is none.
+// stored is a generation as it was read from the folder, with the metadata of its file. Number is 0 if there is none.
 type stored struct {
 	generation
 	info     safefs.Info
-	replaced bool // the file is another one than was written
-	touched  bool // it is replaced, or its times or attributes were set since
+	replaced bool // the file is a copy: its inode or its creation time differs
+	touched  bool // the file is a copy, or its times or attributes were set since
 }
 
-// undated reports whether the file has lost its mtime.
+// undated reports whether the file is a copy that has not kept the original's mtime.
 func (s stored) undated() bool { return s.info.MTime > s.Time+int64(writeLag) }
 
 // rounded reports whether the file's mtime was cut to whole seconds, on a disk that keeps fractions.
@@ -85,6 +94,7 @@ func (s stored) rounded() bool {
 	return s.info.MTime%int64(time.Second) == 0 && s.info.CTime%int64(time.Second) != 0
 }
 
+// read reads the folder's generation file. It returns the zero value if that is missing or unreadable.
 func read(root *safefs.Root) (s stored) {
 	f, err := root.OpenFile(folder.GenerationPath)
 	if err != nil {

@@ -16,6 +16,9 @@ import (
 	"resonate/merkle"
 )
 
+// This file has the Guard, which holds the current mismatch and advances the generation. generation.go describes the
+// whole.
+
 // Config has the dependencies of a Guard.
 type Config struct {
 	SendOnly     bool
@@ -29,10 +32,10 @@ type Config struct {
 	Log          *slog.Logger
 }
 
-// A Guard belongs to a replica's loop, except for Advance.
+// A Guard detects restored backups for one replica. Only the replica's loop may call its methods, except Advance.
 type Guard struct {
 	Config
-	Mismatch index.Mismatch // between the folder and the state; the replica resets it when all differences are settled
+	Mismatch index.Mismatch // the detected restore; the replica resets it when all differences are settled
 
 	live
 	withdrawn map[string]bool // see SaveWithdrawn
@@ -52,8 +55,9 @@ func New(c Config, meta index.Meta) *Guard {
 	return &Guard{Config: c, Mismatch: meta.Mismatch, synced: meta.Synced}
 }
 
-// Detect compares the folder with the recovered records. It commits the result before it overwrites the evidence.
-// meta is what the last run has saved, and current returns what this one would save.
+// Detect checks at the start, after recovery, whether the folder or the state was restored. It commits the result to
+// the index before it overwrites the folder's generation, which is the only evidence. meta is what the last run has
+// saved, and current returns what this one would save.
 func (g *Guard) Detect(meta index.Meta, unclean bool, current func() *index.Meta) error {
 	number := g.Assess(meta, unclean, g.Sessions.SeenByMembers())
 	g.written.Store(number)
@@ -82,7 +86,7 @@ func (g *Guard) Assess(meta index.Meta, unclean bool, members map[merkle.NodeID]
 	switch {
 	case found.Kind == 0:
 	case len(members) == 0 && found.Kind != index.Together: // without peers, nobody has anything newer
-	case found.Kind == index.OldState && g.SendOnly && !g.Lazy: // its folder counts, unless that lacks evicted files
+	case found.Kind == index.OldState && g.SendOnly && !g.Lazy: // a send-only node trusts its folder
 	case found.Kind == index.NewDisk, found.Kind == index.Together:
 		g.Mismatch = cmp.Or(g.Mismatch, found)
 	case found.Kind == index.OldState:
@@ -95,7 +99,8 @@ func (g *Guard) Assess(meta index.Meta, unclean bool, members map[merkle.NodeID]
 	return number
 }
 
-// NoteSynced records the time if a peer has all changes of this node.
+// NoteSynced records the current time as the last one at which a peer had all changes of this node, if that is true
+// now.
 func (g *Guard) NoteSynced() {
 	for _, p := range g.Sessions.Peers() {
 		if p.WasEqual && !p.SendOnly && p.Idle() {
@@ -113,8 +118,9 @@ func (g *Guard) Save(meta *index.Meta) {
 	meta.Generation, meta.Synced, meta.Mismatch = g.Index.Meta().Generation, g.synced, g.Mismatch
 }
 
-// Advance gives the folder and meta the next generation before a group is committed, if that has changes, or if a peer
-// has got those of earlier groups since. It runs on a worker.
+// Advance writes the next generation to the folder, and sets it in meta, before a commit of the index. It does so if
+// the commit has changes, if a peer has received the earlier changes since the last write, or if an old generation can
+// now be replaced. It runs on a worker.
 func (g *Guard) Advance(meta *index.Meta, changes bool) {
 	if changes {
 		g.unsynced = meta.Written
@@ -139,7 +145,7 @@ func (g *Guard) write(number uint64, meta *index.Meta) bool {
 	return true
 }
 
-// End ends the mismatch.
+// End clears the mismatch.
 func (g *Guard) End() { g.Mismatch = index.Mismatch{} }
 
 // views returns what this node and p have seen.
@@ -157,8 +163,8 @@ func (g *Guard) MayBeOutdated(p *session.Peer, path string, mine *merkle.Entry) 
 	return !g.LostVersions.Unsent(mine) && views.Outdated(path, mine)
 }
 
-// ResolvedBefore reports whether the conflict between mine and theirs, which some peers have announced, was resolved
-// before this node was restored.
+// ResolvedBefore reports whether the conflict between mine and theirs was already resolved before this node was
+// restored. from are the peers that have announced theirs.
 func (g *Guard) ResolvedBefore(path string, mine, theirs *merkle.Entry, from []*session.Peer) bool {
 	return mine.Live() && !g.LostVersions.Unsent(mine) &&
 		slices.ContainsFunc(from, func(p *session.Peer) bool { return g.views(p).Resolved(path, mine, theirs) })

@@ -7,16 +7,19 @@ import (
 	"resonate/merkle"
 )
 
+// This file classifies the differences between a restored folder and its index, without I/O. "The copy" is the backup.
+// generation.go describes the whole.
+
 // A Verdict says what a difference between the folder and the index means.
 type Verdict uint8
 
 // The verdicts.
 const (
-	Edit           Verdict = iota // a user has made it: it is published
+	Edit           Verdict = iota // a user has made the change, so it is published
 	Outdated                      // the copy predates the synced version, which is restored
-	RepairMetadata                // the same, and only the metadata differ
+	RepairMetadata                // only the copy's metadata differ, and the synced ones are restored
 	Unclear                       // the user decides
-	Forgotten                     // it was synced, and the state has forgotten that: the peers' version counts
+	Forgotten                     // the old state has forgotten a synced change, so a peer's version wins
 	Evicted                       // the state has forgotten that the file is not downloaded
 )
 
@@ -24,11 +27,11 @@ const (
 type Difference struct {
 	Synced *merkle.Entry
 	Have   *merkle.Attributes // nil: nothing is there
-	Disk   index.Disk         // of Have
+	Disk   index.Disk         // the stat of Have
 	// Newer is true if the synced version is newer than the copy: see postdates. For a directory it is also true if
 	// something below it is.
 	Newer     bool
-	InUnclear bool // the directory that it is in is Unclear, and is not synced
+	InUnclear bool // the parent directory is not synced, and its verdict is Unclear
 	Created   bool // Have was created since the records were saved
 	MayLack   bool // the node is lazy, and a file is missing from a directory that is still there
 	Withdrawn bool // the path was deleted only as a part of the folder's removal
@@ -46,13 +49,13 @@ func (d *Difference) older() bool {
 	return isFile && d.Synced.Live() && !d.alike() && d.Have.MTime < d.Synced.MTime
 }
 
-// postdates reports whether a synced version, with its record, came after the copy was made.
+// postdates reports whether the synced version e was made, or was written to this disk, after the copy was made.
 func postdates(m index.Mismatch, e *merkle.Entry, recorded index.Disk) bool {
 	return recorded.CTime > m.AsOf && e.Kind != merkle.Dir || time.UnixMicro(int64(e.Version.Stamp)).After(time.Unix(0, m.AsOf))
 }
 
-// Judge decides what a difference means. It restores only what is surely newer than the copy, and publishes only what
-// surely replaces nothing newer.
+// Judge decides what a difference means. It restores a synced version only if that is certainly newer than the copy,
+// and publishes a change only if it certainly replaces nothing newer. The user decides the rest.
 func Judge(m index.Mismatch, d Difference) (v Verdict) {
 	switch m.Kind {
 	case index.Together:
@@ -69,6 +72,7 @@ func Judge(m index.Mismatch, d Difference) (v Verdict) {
 	return v
 }
 
+// judgeOldState is Judge for an index that is older than the folder.
 func judgeOldState(m index.Mismatch, d Difference) Verdict {
 	if d.MayLack {
 		return Evicted
@@ -83,6 +87,7 @@ func judgeOldState(m index.Mismatch, d Difference) Verdict {
 	return Forgotten
 }
 
+// judgeOldFolder is Judge for a folder that is older than the index.
 func judgeOldFolder(m index.Mismatch, d Difference) Verdict {
 	synced, have, alike := d.Synced, d.Have, d.alike()
 	fromCopy := have != nil && (m.Restored == index.Undated || d.Disk.MTime < m.Restored)
@@ -103,6 +108,7 @@ func judgeOldFolder(m index.Mismatch, d Difference) Verdict {
 	return choose(d.Newer && fromCopy, d.Newer || fromCopy)
 }
 
+// choose returns the first verdict whose condition is true, and otherwise Edit.
 func choose(outdated, unclear bool) Verdict {
 	switch {
 	case outdated:

@@ -9,11 +9,11 @@ import (
 	"resonate/merkle"
 )
 
-// A backup may be restored while the daemon runs. That shows when the generation goes back. Events are then judged like
-// the finds of a first scan, until the tool has been quiet for a while.
+// This file detects a backup that is restored while the daemon runs: the folder's generation goes back. Changes that
+// events report are then judged like those of a first scan, until the restore tool has been quiet for restoreTime.
 //
-// The tool may replace some of the user's files before it reaches the generation. So when a file goes back in time, all
-// changes that may come from a backup wait for a moment.
+// The tool may replace some of the user's files before it reaches the generation file. So when a file gets an older
+// mtime, all changes that may come from a backup wait for suspectTime.
 
 const (
 	suspectTime = 500 * time.Millisecond // how long changes wait after a file has gone back in time
@@ -56,8 +56,9 @@ func (g *Guard) readOld() (found stored, old bool) {
 	return found, old && read(g.Folder.Root).generation == found.generation // a read may overlap a write
 }
 
-// mayOverwrite reports whether the folder's generation can be replaced. An old one is the only evidence of a restore
-// until the index has the mismatch. due says that it is an old one that has served its purpose.
+// mayOverwrite reports whether the folder's generation may be replaced. An old one may not until the index has stored
+// the mismatch, because it is the only evidence of the restore. due says that it is an old one, and should be replaced
+// now.
 func (g *Guard) mayOverwrite(meta *index.Meta) (may, due bool) {
 	found, old := g.readOld()
 	if !old {
@@ -68,7 +69,8 @@ func (g *Guard) mayOverwrite(meta *index.Meta) (may, due bool) {
 	return may, may
 }
 
-// NoteChange notes a change that an event has reported, and that is not a rename. have is nil for a deletion.
+// NoteChange is called for each change that an event has reported, except renames. If the file seems to come from a
+// backup, it starts the wait of Delays. have is nil for a deletion.
 func (g *Guard) NoteChange(path string, have *merkle.Attributes, disk index.Disk, now time.Time) {
 	if have == nil || have.Kind != merkle.File || !isBackdated(disk) {
 		return
@@ -96,8 +98,9 @@ func (g *Guard) Restores(synced *merkle.Entry, have *merkle.Attributes, disk ind
 	return have == nil || have.Kind == merkle.Dir || g.Mismatch.Restored == index.Undated || disk.MTime < g.Mismatch.Restored
 }
 
-// isHalfWritten reports whether synced may be the tool's own work: a file that it had removed or emptied, and that was
-// published before the restore was noticed. What the tool has written there since must replace that.
+// isHalfWritten reports whether synced may be an intermediate state of the restore: a file that the tool had removed or
+// emptied, and that this node published before it noticed the restore. The content that the tool has written since must
+// then be published too.
 func (g *Guard) isHalfWritten(synced *merkle.Entry, written index.Disk) bool {
 	if synced == nil || synced.Version.Author != g.Folder.Marker.Node {
 		return false
@@ -106,7 +109,7 @@ func (g *Guard) isHalfWritten(synced *merkle.Entry, written index.Disk) bool {
 	return empty && time.Unix(0, written.CTime).Sub(time.UnixMicro(int64(synced.Version.Stamp))) < stallTime
 }
 
-// NoteRestored notes that a change has come from an old copy.
+// NoteRestored is called when a change has come from an old copy. It extends the restore that is in progress.
 func (g *Guard) NoteRestored(now time.Time) {
 	if !g.restoringUntil.IsZero() {
 		g.restoringUntil = now.Add(restoreTime)
@@ -116,8 +119,8 @@ func (g *Guard) NoteRestored(now time.Time) {
 // Restoring reports whether a restore is going on.
 func (g *Guard) Restoring() bool { return !g.restoringUntil.IsZero() }
 
-// Expire ends the waiting and the restore if their times have passed. If either has not ended before, it returns when
-// the loop needs its next turn.
+// Expire ends the wait of Delays, and the restore, if their times have passed. If either was active, ok is true, and
+// wait is the time until Expire should be called again.
 func (g *Guard) Expire(now time.Time) (wait time.Duration, ok bool) {
 	wait = restoreTime
 	for _, until := range [...]*time.Time{&g.suspectUntil, &g.restoringUntil} {

@@ -9,8 +9,9 @@ import (
 	"resonate/merkle"
 )
 
-// Few tools make an exact copy. Plain tar keeps whole seconds, cp -r keeps no dates, both apply the umask, and most
-// drop extended attributes. Published as an edit, such a loss would win over a peer's deletion or newer content.
+// This file is the part of Judge (judge.go) for files whose content is unchanged. Few tools make an exact copy: plain
+// tar keeps only whole seconds, cp -r keeps no dates, both apply the umask, and most drop extended attributes. If that
+// loss were published as an edit, it would win over a peer's deletion or newer content.
 
 const (
 	usualUmask = 0o022 | syscall.S_ISUID | syscall.S_ISGID | syscall.S_ISVTX // the bits that a copy commonly loses

@@ -2,8 +2,9 @@ package backupguard
 
 import "resonate/internal/folder/statefile"
 
-// A folder that is moved to another disk while it runs becomes an old copy: the state has the deletions that were
-// published until the marker was gone. They are stored, so that the files are sent again without a question.
+// When a folder is moved to another disk while the daemon runs, the daemon publishes deletions until the marker is gone
+// (see package wipeguard). At the next start, the moved folder looks like an old copy that still has those files. This
+// file stores their paths, so that they are published again without asking the user.
 
 // SaveWithdrawn stores the paths whose deletions were a part of the folder's removal, for the next run.
 func (g *Guard) SaveWithdrawn(paths []string) error {
@@ -17,13 +18,13 @@ func (g *Guard) SaveWithdrawn(paths []string) error {
 func (g *Guard) loadWithdrawn() {
 	var path string
 	g.withdrawn = make(map[string]bool)
-	_ = statefile.Withdrawn.Scan(g.Folder.State, func() { g.withdrawn[path] = true }, &path) // else they are held
+	_ = statefile.Withdrawn.Scan(g.Folder.State, func() { g.withdrawn[path] = true }, &path) // on failure, the files are held for approval
 }
 
-// DropWithdrawn forgets those paths. Call it when the whole folder has been judged.
+// DropWithdrawn forgets the paths that SaveWithdrawn has stored. Call it when the whole folder has been judged.
 func (g *Guard) DropWithdrawn() {
 	if len(g.withdrawn) > 0 {
 		g.withdrawn = nil
-		_ = statefile.Withdrawn.Remove(g.Folder.State) // else the next run does
+		_ = statefile.Withdrawn.Remove(g.Folder.State) // on failure, the next run removes it
 	}
 }

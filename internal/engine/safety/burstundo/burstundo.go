@@ -1,9 +1,15 @@
-// Package burstundo remembers the part of a burst that was sent, so that a revert undoes that too.
+// Package burstundo remembers the part of a burst that was already published, so that "resonate held revert" undoes
+// that part too.
 //
-// A burst is held only once it is large, and a slow one is sent again when its rate drops. So the deletions and
-// rewrites that pass are grouped. Those that follow each other without a pause are a series. A series of a few changes
-// is ordinary work, and is forgotten. The others form a run, as long as the guard would count them together. If a
-// change is held during a run, the run is kept until the user decides. Nothing is taken back before that.
+// A burst is held only once it is large, and a slow one is published again when its rate drops. So some of its
+// deletions and rewrites reach the peers. A List groups the published ones:
+//
+//   - Changes that follow each other without a pause are a series. A series of only a few changes is ordinary work,
+//     and is forgotten.
+//   - Larger series form a run, for as long as the guard against bursts would count them together. A run is stored on
+//     disk, and is forgotten if it ends without a hold.
+//   - If a change is held during a run, the run is kept until the user decides.
+//   - A revert marks its changes as due, and a Worker then restores the earlier versions. Nothing is undone before that.
 package burstundo
 
 import (
@@ -19,43 +25,46 @@ import (
 )
 
 const (
-	pause = 2 * time.Second // ends a series
-	few   = 12              // changes in a series that is ordinary work
+	pause = 2 * time.Second // a series ends after this long without a change
+	few   = 12              // a series of up to this many changes is ordinary work
 )
 
 // A Change is what a burst has done to a path.
 type Change struct {
 	At      time.Time         // just before its first change was published
-	Deleted bool              // or else it was rewritten
+	Deleted bool              // false if the file was rewritten
 	Left    audit.ContentHash // the content after its last rewrite
 
 	stage stage
 }
 
-// A stage says how far a change is from being taken back. The values are stored.
+// A stage is the state of a change in a run. The values are stored on disk.
 type stage int
 
 const (
-	sent stage = iota // in a run without a hold
-	held              // in a run with one
-	due               // the user has reverted it
+	sent stage = iota // published, and no change of its run is held
+	held              // published, and a later change of its run is held
+	due               // the user has asked to revert it
 )
 
 // A List has the changes of bursts. It belongs to a replica's loop.
 type List struct {
 	state   string
 	changes map[string]Change
-	due     int
-	awaits  bool
+	// due counts the changes that are due.
+	due int
+	// awaits is the result of Awaits.
+	awaits bool
 
-	series map[string]Change // while it has few changes
+	series map[string]Change // the current series, until it joins the run
 	large  bool              // the series is part of the run
-	last   time.Time         // when the series last went on
-	runEnd time.Time         // when the run did; zero: there is none
+	last   time.Time         // when the series was last extended
+	runEnd time.Time         // when the run was last extended; zero if there is none
 	isHeld bool              // the run has a hold
 }
 
-// Load reads the list in a node's state directory. What cannot be read is left to resonate restore.
+// Load reads the list in a node's state directory. It skips what it cannot read: the user can still undo those changes
+// with resonate restore.
 func Load(state string) *List {
 	l := &List{state: state, changes: make(map[string]Change), series: make(map[string]Change)}
 	var c Change
@@ -97,7 +106,7 @@ func (l *List) save() error {
 	return statefile.Burst.Write(l.state, text)
 }
 
-// extend adds lines to the stored list. They outlast a kill.
+// extend appends lines to the stored list. They survive a kill of the process.
 func (l *List) extend(lines []byte) error {
 	if len(lines) == 0 {
 		return nil
@@ -105,8 +114,8 @@ func (l *List) extend(lines []byte) error {
 	return statefile.Burst.Append(l.state, lines)
 }
 
-// Sent adds changes that are being published, and have waited since began. Only the first change of a path prolongs a
-// series, or a program that keeps saving one file would keep it from ever ending.
+// Sent adds changes that are being published, and have waited since began. Only the first change of a path extends a
+// series. Otherwise a program that keeps saving one file would keep the series from ever ending.
 func (l *List) Sent(changes map[string]Change, began, now time.Time) error {
 	err := l.Expire(began)
 	for path, c := range changes {
@@ -128,7 +137,7 @@ func (l *List) isInRun(path string) bool {
 	return known && c.stage != due
 }
 
-// joinRun moves the series to the run, and returns its lines.
+// joinRun moves the changes of the series into the run, and returns the lines to append to the stored list.
 func (l *List) joinRun() (lines []byte) {
 	for path, c := range l.series {
 		if l.isInRun(path) {
@@ -146,7 +155,8 @@ func (l *List) joinRun() (lines []byte) {
 	return lines
 }
 
-// Held notes that changes which have waited since began are held as a burst.
+// Held records that changes, which have waited since began, are now held as a burst. The current run is then kept until
+// the user decides.
 func (l *List) Held(began, now time.Time) error {
 	err, isFirst := l.Expire(began), !l.isHeld
 	l.isHeld, l.awaits, l.large, l.last = true, true, true, now
@@ -208,8 +218,8 @@ func (l *List) CountHeld(isGone func(path string) bool) (all, inEffect int) {
 	return all, inEffect
 }
 
-// Revert makes the covered changes of held runs due, and counts them. rewrites says that the held part of the burst has
-// rewrites. If it has none, a few sent ones are a user's saves, and stay.
+// Revert marks the covered changes of held runs as due, and returns their number. rewrites says that the held part of
+// the burst has rewrites. If it has none, and only a few were published, those are taken for a user's saves and stay.
 func (l *List) Revert(covers func(path string) bool, rewrites bool) (n int, err error) {
 	rewritten := 0
 	for _, c := range l.changes {
@@ -235,7 +245,7 @@ func (l *List) RevertDeletions() (int, error) {
 	return l.Revert(func(path string) bool { return l.changes[path].Deleted }, false)
 }
 
-// Keep leaves the covered changes as they are, also those that are due. It counts these.
+// Keep removes the covered changes from the list, so that they are not undone. It returns how many of them were due.
 func (l *List) Keep(covers func(path string) bool) (n int, err error) {
 	before := l.due
 	err = l.drop(func(path string, _ Change) bool { return covers(path) })

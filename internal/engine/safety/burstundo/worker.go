@@ -9,8 +9,12 @@ import (
 	"resonate/internal/engine/state/loop"
 )
 
+// This file undoes the changes that are due, in the background, and retries until all are done. burstundo.go describes
+// the whole.
+
 // The pause after a try that has left something doubles from firstRetry up to lastRetry.
 const (
+	// The delay before a retry doubles from firstRetry up to lastRetry.
 	firstRetry = 2 * time.Second
 	lastRetry  = time.Hour
 )
@@ -28,7 +32,7 @@ type Worker struct {
 	retryAt time.Time
 }
 
-// Wake has the next try made at once. Call it after a revert, and when a peer connects.
+// Wake cancels the delay before the next try. Call it after a revert, and when a peer connects.
 func (w *Worker) Wake() { w.retry, w.retryAt = 0, time.Time{} }
 
 // Busy reports whether a try is running, or is about to.

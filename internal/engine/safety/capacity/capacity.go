@@ -1,9 +1,11 @@
-// Package capacity notices that a folder's file system has changed its size. That is all that shows when one disk of a
-// pool, such as mergerfs, has dropped out: the folder and its marker are there, and the files of that disk look
-// deleted. The pool may also have grown by that: it then counts the disk below the empty mount point instead.
-// A replacement disk may have the same size, so mergerfs is also asked which of its disks have a part of the folder.
+// Package capacity notices that a disk has dropped out of a pool such as mergerfs. The folder and its marker are then
+// still there, and the files of that disk look deleted. Package triage holds such deletions for approval.
 //
-// The capacity that counts is the one at which a scan has last found the folder complete.
+// The main sign is that the file system has changed its size. It may even have grown, because the pool then counts the
+// disk below the empty mount point instead. A replacement disk may have the same size, so mergerfs is also asked which
+// of its disks have a part of the folder (pool.go).
+//
+// Both are compared with the accepted values: those at the last scan that found the folder complete.
 package capacity
 
 import (
@@ -15,16 +17,16 @@ import (
 
 // A Disk reports the size of a file system in bytes. One that fails, or reports 0, never counts as resized.
 type Disk interface {
-	Name() string // a path on it
+	Name() string // returns a path on the file system
 	Capacity() (uint64, error)
 }
 
 // A Guard compares the capacity of a disk with the accepted one. It belongs to a replica's loop.
 type Guard struct {
-	disk     Disk // nil: its capacity says nothing
+	disk     Disk // nil if the size of the file system varies in normal use
 	state    string
-	accepted uint64 // 0: none yet
-	atScan   uint64 // when the last scan of the whole folder began
+	accepted uint64 // the capacity at the last complete scan; 0 before the first
+	atScan   uint64 // the capacity when the last scan of the whole folder began
 	pool     pool
 }
 
@@ -36,7 +38,7 @@ func Load(state string, disk Disk) *Guard {
 		return g
 	}
 	g.disk = disk
-	g.accepted, _ = strconv.ParseUint(statefile.Capacity.Text(state), 10, 64) // else the next scan's is accepted
+	g.accepted, _ = strconv.ParseUint(statefile.Capacity.Text(state), 10, 64) // on failure, the next scan sets it
 	return g
 }
 
@@ -69,8 +71,9 @@ func distance(a, b uint64) uint64 { return max(a, b) - min(a, b) }
 // ScanBegins notes that a scan of the whole folder begins.
 func (g *Guard) ScanBegins() { g.atScan, g.pool.atScan = g.measure(), g.pool.list() }
 
-// Accept is called when that scan has ended, and no missing file is in doubt. Nothing is accepted if a disk has come or
-// gone during the scan, which may then have seen only a part of it. A change of up to a hundredth is not worth a write.
+// Accept makes the current capacity the accepted one. Call it when a scan of the whole folder has ended, and no missing
+// file is held. It accepts nothing if a disk has come or gone since ScanBegins, because the scan may then have missed
+// files. A change of up to a hundredth is not saved.
 func (g *Guard) Accept() error {
 	if err := g.pool.accept(); err != nil {
 		return err

@@ -16,7 +16,7 @@ func scan(t *testing.T, g *Guard, during func()) {
 	}
 }
 
-func TestResized(t *testing.T) {
+func TestChangeOfOverATenthCountsAsResized(t *testing.T) {
 	state, d := t.TempDir(), &disk{1000}
 	scan(t, Load(state, d), func() {})
 	for bytes, want := range map[uint64]bool{1101: true, 1100: false, 1000: false, 900: false, 899: true, 1: true, 0: false} {
@@ -43,7 +43,7 @@ func TestOnlyAWholeScanAcceptsASmallerDisk(t *testing.T) {
 	}
 }
 
-func TestReplacedDiskOfTheSameSize(t *testing.T) {
+func TestReplacedDiskOfTheSameSizeIsNoticed(t *testing.T) {
 	state, parts := t.TempDir(), []string{"one", "two"}
 	load := func() *Guard {
 		g := Load(state, &disk{1000})

@@ -7,8 +7,10 @@ import (
 	"resonate/internal/folder/statefile"
 )
 
-// A pool has the parts of a folder: its directories on the disks of a pool that names them. A replacement disk has no
-// such part, or a new one, whatever its size.
+// This file detects a replaced disk of a pool, whatever its size. capacity.go describes the whole.
+
+// A pool tracks the parts of a folder: its directories on the single disks, each identified by its path and creation
+// time. A replacement disk has no such directory, or a newer one.
 type pool struct {
 	list     func() []string // returns nil if the parts are not known
 	state    string

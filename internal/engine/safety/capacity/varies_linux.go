@@ -9,8 +9,8 @@ const (
 	zfs   = 0x2fc12fc1
 )
 
-// variesInUse reports whether the size of the file system at a path follows from snapshots and from other datasets.
-// Such a one manages its disks itself, and loses no names with one of them.
+// variesInUse reports whether the file system at a path is btrfs or ZFS, whose size changes with snapshots and other
+// datasets. These manage their disks themselves, and no file silently disappears when one fails.
 func variesInUse(path string) bool {
 	var st syscall.Statfs_t
 	return syscall.Statfs(path, &st) == nil && (uint32(st.Type) == btrfs || uint32(st.Type) == zfs)

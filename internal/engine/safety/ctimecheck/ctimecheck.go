@@ -1,10 +1,12 @@
-// Package ctimecheck finds the differences that no program can have made. A pool such as mergerfs shows them when one
-// of its disks is replaced, or returns with old files.
+// Package ctimecheck finds the differences between the disk and the records that no program can have made. A pool such
+// as mergerfs shows them when one of its disks is replaced, or returns with old files. Package triage holds them for
+// approval.
 //
-// Whatever changes a file advances its ctime, and whatever removes one advances the ctime of its directory. That ctime
-// is the witness of the change. A directory that was renamed into place is the witness for all below it.
+// Whatever changes a file advances its ctime, and whatever removes one advances the ctime of its directory. So a real
+// change leaves a new ctime as evidence. A directory that was renamed into place is evidence for all below it.
 //
-// A directory that has changed for another reason is a false witness, so package capacity is needed as well.
+// A directory may also have changed for an unrelated reason, which hides a missing file from this check. So package
+// capacity is needed as well.
 package ctimecheck
 
 import (
@@ -27,13 +29,13 @@ type Guard struct {
 	// Crash returns the last loss of power while its effects are unclear, or nil.
 	Crash func() *index.Crash
 
-	// Scanned is index.Meta.Scanned: the records have all changes from before then.
+	// Scanned is index.Meta.Scanned: all changes from before this time are in the records.
 	Scanned int64
-	listed  int64 // takes its place when the findings of the last scan are settled; 0: it has
+	listed  int64 // the next value of Scanned, which Settled applies; 0 if there is none
 }
 
-// ScanEnded notes a scan of the whole folder. latest is the greatest ctime that it has seen. The earlier of the two
-// times counts, because the clock of a file server may be behind.
+// ScanEnded records a scan of the whole folder that began at begun. latest is the greatest ctime that it has seen. The
+// earlier of the two becomes the next Scanned, because the clock of a file server may be behind.
 func (g *Guard) ScanEnded(begun time.Time, latest int64) {
 	if root, err := g.Lstat("."); err == nil {
 		latest = max(latest, root.CTime)
@@ -41,13 +43,16 @@ func (g *Guard) ScanEnded(begun time.Time, latest int64) {
 	g.listed = min(begun.Add(-fsclock.Fine).UnixNano(), latest+1)
 }
 
-// Settled notes that all that was found is published or held.
+// Settled advances Scanned. Call it when all that the last scan has found is published or held.
 func (g *Guard) Settled() { g.Scanned, g.listed = cmp.Or(g.listed, g.Scanned), 0 }
 
-// unflushed is how long before the last commit a write may have been made that a loss of power has undone.
+// unflushed is the assumed delay of the disk's write-back. A power loss may undo a write that was made up to this long
+// before the last commit.
 const unflushed = int64(time.Minute)
 
-// Lacks reports whether the difference between a path and its record has no witness. found is zero if it is missing.
+// Lacks reports whether a path is missing, or older than its record, without a ctime as evidence of a change. found is
+// zero if the path is missing. It returns false where ctimes prove nothing: after the clock went back, or for a write
+// that a power loss may have undone.
 func (g *Guard) Lacks(path string, found index.Disk) bool {
 	was := g.Recorded(path)
 	isOlder := found.CTime < was.CTime && (found.Kind != merkle.Dir || was.Kind != merkle.Dir)

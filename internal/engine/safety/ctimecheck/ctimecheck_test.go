@@ -12,7 +12,7 @@ import (
 )
 
 // The file d/s/f was recorded with the ctime 50, and the folder was scanned at 100.
-func TestLacks(t *testing.T) {
+func TestDifferenceWithoutANewCtimeLacksEvidence(t *testing.T) {
 	type dirs = map[string]safefs.Info
 	old, changed, other := safefs.Info{Inode: 1, CTime: 60}, safefs.Info{Inode: 1, CTime: 200}, safefs.Info{Inode: 2, CTime: 200}
 	quiet := dirs{".": old, "d": old, "d/s": old}

@@ -1,6 +1,9 @@
-// Package firstscan checks the changes that were made before the daemon started as a whole. Those that replace or
-// delete something wait until the last of them is read. Then the files that have gone back to earlier versions are
-// held, and the guard against bursts sees all the others at once.
+// Package firstscan judges together the changes that were made while the daemon was not running. One at a time, a
+// restored backup or a mass deletion would look like ordinary edits.
+//
+// So the changes that replace or delete something wait until the first scan has ended and the last of them is hashed.
+// Then the files that have gone back to earlier versions are held (oldversions.go), and the guard against bursts sees
+// all the other changes at once.
 package firstscan
 
 import (
@@ -14,13 +17,15 @@ import (
 type Host interface {
 	// Reading reports whether a file is being read that no program has written to since the start.
 	Reading(path string) bool
-	// Candidates returns the waiting changes that may have gone back.
+	// Candidates returns the waiting changes that may be earlier versions of their files.
 	Candidates() []File
-	// Reviewed is called once, with the files that have gone back. The other changes no longer wait.
+	// Reviewed is called once, with the files that have gone back to earlier versions. The other changes no longer
+	// wait.
 	Reviewed(back []File)
 }
 
-// A Review is the state of that judgement. It belongs to the replica's loop. The zero value is one that has ended.
+// A Review tracks the waiting changes until all are read and judged. It belongs to the replica's loop. The zero value
+// is a review that has ended.
 type Review struct {
 	Files int // how many files were synced at the start
 
@@ -35,7 +40,7 @@ type Review struct {
 	changed   map[string]bool // the files that wait or are unread; for those of a repository, its git directory
 }
 
-// Begin returns the review of a folder that has so many synced files. Without any, nothing has to wait.
+// Begin starts the review of a folder. files is the number of synced files. If it is 0, nothing has to wait.
 func Begin(files int, fo *folder.Folder, cat *catalog.Catalog, l *loop.Loop, host Host) Review {
 	return Review{Files: files, folder: fo, catalog: cat, loop: l, host: host, open: files > 0, changed: make(map[string]bool)}
 }

@@ -16,9 +16,10 @@ import (
 	"resonate/pkg/appfiles"
 )
 
-// A backup without resonate's own files leaves the generation as it is. Only its files can reveal it: they have both
-// the content and the date of an earlier version, which the audit log knows. That is a suspicion, so it holds these
-// files, and does nothing else. An earlier content with another date is an edit, such as an undo or a checkout.
+// This file detects a restored backup that lacks resonate's own files, which package backupguard cannot see. Only the
+// user's files reveal it: they have both the content and the mtime of an earlier version, which the audit log knows.
+// That is only a suspicion, so those files are held, and nothing else happens. An earlier content with another mtime is
+// an edit, such as an undo or a checkout.
 
 // several is how many files must have gone back. Users put single files back on purpose.
 const several = 2
@@ -31,8 +32,8 @@ type File struct {
 	synced  merkle.Hash // zero: the file is not synced
 }
 
-// Candidate returns the File of a change. ok is false if it cannot have gone back. After a loss of power (unclean), a
-// file with an old ctime has lost a write, which is package lostversions's concern.
+// Candidate returns the File for a change. ok is false if the change cannot be an earlier version from a backup. After
+// a power loss (unclean), a file with an old ctime has only lost a write, which package lostversions handles.
 func Candidate(cat *catalog.Catalog, path string, have *merkle.Attributes, disk index.Disk, unclean bool) (f File, ok bool) {
 	if have == nil || have.Kind != merkle.File || have.Size == 0 { // all empty files are equal
 		return f, false
@@ -48,8 +49,8 @@ func Candidate(cat *catalog.Catalog, path string, have *merkle.Attributes, disk 
 	return f, recorded.Kind == merkle.File && f.Content != f.synced && !lostWrite
 }
 
-// GoneBack returns those of the files that have gone back to an earlier version of their own, if several have. It reads
-// the audit log, and may run on any goroutine. A log that cannot be read reveals nothing.
+// GoneBack returns the files that are earlier versions of their own paths, or nil if there are fewer than several. It
+// reads the audit log, and may run on any goroutine. It ignores errors of the log.
 func GoneBack(fo *folder.Folder, files []File) (back []File) {
 	if len(files) < several {
 		return nil
@@ -72,8 +73,8 @@ func GoneBack(fo *folder.Folder, files []File) (back []File) {
 	return back
 }
 
-// Recall adds to the verdicts on a joining node's files whether the folder has had them. It tells nothing of the paths
-// that are ignored here.
+// Recall answers a joining node's question about its files (see package joining). It sets Had and SameDate in the
+// verdict of each file that the audit log shows at that path. It reveals nothing about the paths that are ignored here.
 func Recall(search *audit.Search, files []joining.File, verdicts []joining.Verdict, ignored func(path string, isDir bool) bool) error {
 	p := past{wanted: make(map[audit.ContentHash]bool), versions: make(map[string][]version), all: true}
 	q := audit.Query{Moves: true}
@@ -135,11 +136,12 @@ type version struct {
 	mtime, logged int64
 }
 
-// A past has each file's versions with a wanted content, oldest first. They follow the file through moves.
+// A past collects from the audit log the versions of each path that have a wanted content, oldest first. The versions
+// follow a file through renames.
 type past struct {
 	wanted   map[audit.ContentHash]bool
 	versions map[string][]version
-	all      bool // it also has the directories and links
+	all      bool // whether to record directories and links too
 }
 
 func (p *past) add(it audit.Item) error {

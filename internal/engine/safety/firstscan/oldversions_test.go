@@ -7,7 +7,7 @@ import (
 	"resonate/merkle"
 )
 
-func TestPredatesSynced(t *testing.T) {
+func TestOnlyAnEarlierContentWithItsDateHasGoneBack(t *testing.T) {
 	const second, monday, tuesday = int64(time.Second), int64(24 * time.Hour), int64(48 * time.Hour)
 	old, synced := merkle.Hash{1}, merkle.Hash{2}
 	first := version{merkle.File, short(old), monday + second/3, monday + second}

@@ -8,14 +8,18 @@ import (
 	"resonate/internal/reconcile"
 )
 
+// A burst may undo itself, as when a program deletes many files and then creates them again. This file finds the holds
+// that are then no longer needed.
+
 // Sizes counts the files that are held as bursts, by the Since of their holds.
 type Sizes map[int64]int
 
-// Ended returns the Since of the holds whose burst has shrunk from s to left, and is none any more.
-// Holds that have closely followed each other are one burst. sent is how many changes had passed
-// before a hold, and sentLeft how many of those are still in effect.
+// Ended finds the bursts that have shrunk below the limit, and returns the Since of their holds. s counts the files
+// that were held, and left those that still are. Holds that have closely followed each other are one burst. sent is how
+// many changes were published before a hold, and sentLeft how many of those are still in effect.
 //
-// What is left is measured against the burst itself, and not the folder, which may have grown by encrypted copies.
+// The remainder is compared with the size of the burst, not with that of the folder, which ransomware may have filled
+// with encrypted copies.
 func (s Sizes) Ended(left Sizes, sent, sentLeft int, limit reconcile.Burst) map[int64]bool {
 	ended := make(map[int64]bool)
 	for times := slices.Sorted(maps.Keys(s)); len(times) > 0; {

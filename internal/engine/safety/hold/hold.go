@@ -1,7 +1,8 @@
-// Package hold says what it means that a local change is held: one table has the rules and the text of each reason. The
-// index stores the reason, so a restart changes neither. Units extends a hold to the rest of a repository or database.
+// Package hold defines what it means that a local change is held, which is to say not published. The table rules has
+// the behaviour and the text of each reason. The index stores only the reason, so a hold means the same after a
+// restart. Units extends a hold to the rest of a git repository or database.
 //
-// The part approvals of package replica approves and reverts held changes.
+// Package triage decides which changes are held. The part approvals of package replica approves and reverts them.
 package hold
 
 import (
@@ -27,18 +28,18 @@ type Trait uint8
 
 // The traits.
 const (
-	Burst     Trait = 1 << iota // it counts towards a burst
+	Burst     Trait = 1 << iota // the change counts towards a burst
 	OldCopy                     // the file may come from a backup, so an edit of it has not seen the synced version
-	Yields                      // a peer's version replaces it, and nothing waits for the user
-	Damage                      // no user has made it
-	Refused                     // a lock forbids it
+	Yields                      // a peer's version replaces the change, without waiting for the user
+	Damage                      // the change is damage, not a user's work
+	Refused                     // another node's lock forbids the change
 	OtherDisk                   // a disk may have left or joined the file system
 )
 
 // A rule is the meaning of a reason.
 type rule struct {
 	traits        Trait
-	kind          string // as in control.Held; "": by what was done to the file
+	kind          string // control.Held.Kind; if empty, the Effect decides
 	cause, remedy string
 }
 
@@ -86,13 +87,15 @@ var rules = map[index.HoldReason]rule{
 // Is reports whether the reason has one of the traits in t.
 func (h Hold) Is(t Trait) bool { return rules[h.Reason].traits&t != 0 }
 
-// NeedsUser reports whether the hold lasts until the user approves or reverts it, and peers' versions wait for that.
+// NeedsUser reports whether the hold lasts until the user approves or reverts the change. Peers' versions of the path
+// wait meanwhile.
 func (h Hold) NeedsUser() bool { return h.Fact() == reconcile.HeldForApproval }
 
 // IsReverted reports whether the change is being undone at the user's request, or as an outdated version.
 func (h Hold) IsReverted() bool { return h.Reverting && !h.Is(Damage|Refused) }
 
-// NeedsPath reports whether an approval covers the change only if the user names a path.
+// NeedsPath reports whether the change is being undone, and is no damage. "held approve" then skips it unless the user
+// names its path.
 func (h Hold) NeedsPath() bool { return h.Reverting && !h.Is(Damage) }
 
 // Fact returns what reconcile has to know of the hold.

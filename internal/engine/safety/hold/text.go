@@ -8,6 +8,8 @@ import (
 	"resonate/pkg/appfiles"
 )
 
+// This file words a held change for "resonate held" and the web page. hold.go has the causes and remedies.
+
 // An Effect is what a held change has done to its path.
 type Effect uint8
 

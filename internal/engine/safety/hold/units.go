@@ -8,8 +8,10 @@ import (
 	"resonate/pkg/appfiles"
 )
 
+// This file extends the hold of one file to the other files of its git repository or database.
+
 // Units holds a repository or a database as a whole. While one of its files is an old copy, this node and its peers
-// have different versions of the unit, and what is written for one would corrupt the other. So no change passes in
+// have different states of the unit, and a change made for one state would corrupt the other. So no change passes in
 // either direction, except new git objects, which replace nothing.
 type Units struct {
 	Folder *folder.Folder
@@ -19,7 +21,7 @@ type Units struct {
 	// Any reports whether anything is held.
 	Any func() bool
 
-	repositories map[appfiles.Unit]map[string]bool // their synced files that are or were held as old copies
+	repositories map[appfiles.Unit]map[string]bool // the synced files that are or were held as old copies
 }
 
 // Note is called with each path that gets a hold.
@@ -44,8 +46,9 @@ func (x *Units) Of(path string) (appfiles.Unit, appfiles.Role) {
 	})
 }
 
-// Binds returns the hold of a file if it concerns the rest of its unit: the file has another content than the peers
-// have. A journal that the peers lack concerns nothing, because it leaves before its database is replaced.
+// Binds returns the hold of a file, and whether it extends to the rest of its unit. It does if the file has another
+// content than the peers have. The hold of a journal that the peers lack does not, because that journal is removed
+// before its database is replaced.
 func (x *Units) Binds(path string) (h Hold, ok bool) {
 	h, have := x.At(path)
 	if !h.Is(OldCopy|Burst) && h.Reason != index.HeldLocal {
@@ -62,7 +65,8 @@ func (x *Units) Binds(path string) (h Hold, ok bool) {
 	return h, false
 }
 
-// partner returns a file that is read together with path, and has a hold that binds and matches.
+// partner returns a file that programs read together with path, such as its journal, and whose hold binds and matches.
+// It returns "" if there is none.
 func (x *Units) partner(path string, match func(Hold) bool) (string, Hold) {
 	for _, other := range appfiles.ReadWith(path) {
 		if h, ok := x.Binds(other); ok && match(h) {
@@ -72,7 +76,7 @@ func (x *Units) partner(path string, match func(Hold) bool) (string, Hold) {
 	return "", Hold{}
 }
 
-// member is partner for all other files of path's repository.
+// member is like partner, but searches the other files of the git repository that contains path.
 func (x *Units) member(path string, match func(Hold) bool) (string, Hold) {
 	u, _ := appfiles.InRepository(path)
 	for other := range x.repositories[u] {
@@ -89,8 +93,8 @@ func (x *Units) member(path string, match func(Hold) bool) (string, Hold) {
 
 func anyHold(Hold) bool { return true }
 
-// Joins returns the hold that a local change of a content has to share, or the zero Hold. A repository that is being
-// reverted needs no user, and holds only what could lose commits: deletions, and a ref that hides a packed one.
+// Joins returns the hold that a local change of path inherits from its unit, or the zero Hold. In a repository that is
+// being reverted, only the changes that could lose commits inherit it: deletions, and a ref that hides a packed one.
 func (x *Units) Joins(path string, deleted bool) Hold {
 	other, h := x.partner(path, anyHold)
 	switch {
@@ -103,8 +107,8 @@ func (x *Units) Joins(path string, deleted bool) Hold {
 	return Hold{Reason: h.Reason}
 }
 
-// Below returns the hold that the removal of a directory has to share, or the zero Hold. The peers still have a held
-// file in it, and would create the directory again.
+// Below returns the hold that the deletion of a directory inherits from a held file in it, or the zero Hold. The peers
+// still have that file, and would create the directory again.
 func (x *Units) Below(dir string) Hold {
 	for path, e := range x.Tree.All(dir) {
 		if h, _ := x.At(path); e.Live() && h.NeedsUser() {
@@ -116,7 +120,7 @@ func (x *Units) Below(dir string) Hold {
 
 // Awaited returns the held file that an incoming version of path has to wait for, or "".
 func (x *Units) Awaited(path string, deleted bool) (other string) {
-	if _, role := appfiles.Of(path, appfiles.ByName); role == appfiles.Journal { // even the synced one does not fit yet
+	if _, role := appfiles.Of(path, appfiles.ByName); role == appfiles.Journal { // even the synced journal does not fit a held database
 		other, _ = x.partner(path, anyHold)
 		return other
 	}
@@ -129,8 +133,9 @@ func (x *Units) Awaited(path string, deleted bool) (other string) {
 	return other
 }
 
-// Complete adds to the chosen paths the other held files of their units. held lists all held paths. Files of a
-// repository that are being reverted are left out: the user has not asked to delete the peers' newer objects.
+// Complete adds to chosen the other held files of the same units, so that a unit is approved or reverted as a whole.
+// held lists all held paths. It leaves out the files of a repository that are being reverted, because the user has not
+// asked to delete the peers' newer objects.
 func (x *Units) Complete(chosen map[string]bool, held []string) {
 	units := make(map[appfiles.Unit]bool)
 	for path := range chosen {

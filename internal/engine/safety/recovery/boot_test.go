@@ -2,7 +2,7 @@ package recovery
 
 import "testing"
 
-func TestID(t *testing.T) {
+func TestBootIDRepeatsOnlyIfTheSystemHasOne(t *testing.T) {
 	first, second := BootID(), BootID()
 	if first == "" || (first == second) != (systemID() != "") {
 		t.Errorf("got %q and %q, while the system's ID is %q", first, second, systemID())

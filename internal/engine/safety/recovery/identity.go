@@ -9,14 +9,15 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// This file recognizes the files that the last run has moved. Where their IDs cannot tell, their contents do.
+// This file recognizes the files that the last run has moved. It uses their inodes, and their contents where inodes are
+// not conclusive. recovery.go describes the whole.
 
 // same reports whether info describes the file of a record.
 func (r *run) same(was index.Disk, info safefs.Info) samefile.Match {
 	return r.Folder.SameMoved(was, folder.DiskOf(info))
 }
 
-// resembles is same, where Maybe means yes for a directory, and for a file with the same size and mtime.
+// resembles is like same, but resolves Maybe: to true for a directory, and for a file with the recorded size and mtime.
 func (r *run) resembles(was index.Disk, info safefs.Info) bool {
 	now := folder.DiskOf(info)
 	return r.Folder.SameMoved(was, now).Or(was.Kind == merkle.Dir || samefile.Alike(was, now))
@@ -32,8 +33,9 @@ func (r *run) isIncoming(i index.Intent, name string, info safefs.Info) bool {
 	return match == samefile.Yes || match == samefile.Maybe && i.Entry != nil && r.holdsEntry(name, info, i.Entry)
 }
 
-// isDisplaced reports whether the file at name is the one that was at the path of an intent, and still matches before,
-// its record. A write in the tick of that record leaves the times as they are.
+// isDisplaced reports whether the file at name is the one that was at the path of an intent, and is unchanged since its
+// record before. A write in the same clock tick as that record would not have changed the times, so the content is then
+// compared too.
 func (r *run) isDisplaced(i index.Intent, before index.Disk, name string) bool {
 	info, err := r.root.Lstat(name)
 	if err != nil || !folder.SameDisk(r.Folder.AfterMove(before, info), info) {

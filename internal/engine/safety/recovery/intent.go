@@ -8,6 +8,9 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
+// This file dispatches each intent by its kind, and recovers the small kinds itself. steps.go and trees.go have the
+// others, and recovery.go describes the whole.
+
 // recoverIntent completes or undoes one intent. later are the intents that follow it.
 func (r *run) recoverIntent(i index.Intent, later []index.Intent) error {
 	if folder.Allowed(i.Path) != nil {
@@ -35,7 +38,8 @@ func (r *run) recoverIntent(i index.Intent, later []index.Intent) error {
 	return nil
 }
 
-// recoverAt is recoverIntent for the kinds whose path may have been moved since, to now. info describes what is there.
+// recoverAt recovers an intent of a kind whose path a later intent may have renamed. now is the current path, and info
+// describes the file there.
 func (r *run) recoverAt(kind intent.Kind, i index.Intent, now string, info safefs.Info, later []index.Intent) {
 	switch kind {
 	case intent.KindPut:
@@ -85,8 +89,8 @@ func (r *run) recoverEvict(i index.Intent) {
 	}
 }
 
-// recoverBatchPart adds a part that is in place to the tree: a power loss may have lost the intent of its own swap.
-// Host.ResumeBatch has queued the other parts.
+// recoverBatchPart adds a file of a batch to the tree if it is already in place, because a power loss may have lost the
+// intent of its own swap. Host.ResumeBatch has queued the other files of the batch.
 func (r *run) recoverBatchPart(i index.Intent) {
 	if !r.Unclean || i.Temp == "" {
 		return
@@ -111,14 +115,15 @@ func (r *run) recoverWritable(i index.Intent, dir string, info safefs.Info) {
 	}
 }
 
-// recoverSetAside keeps a path whose file has become a conflict copy from counting as deleted.
+// recoverSetAside handles a file that was renamed to a conflict copy. It updates the record, so that the scan does not
+// take the empty path for a user's deletion.
 func (r *run) recoverSetAside(i index.Intent, info safefs.Info) {
 	kept, err := r.root.Lstat(i.Kept)
 	switch {
 	case info.Kind != 0, err != nil, !r.resembles(i.Disk, kept), !r.tree.Get(i.Path).Live():
 	case i.Entry == nil:
 		r.Records.DropDisk(i.Path)
-	default: // the undo goes on
+	default: // the undo of the user's change continues
 		r.Catalog.EnsureRecord(i.Path).SetSuspect(r.Deletion)
 		r.Catalog.RecordChanged(i.Path)
 	}

@@ -9,16 +9,17 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// This file recovers, at the start, what an earlier run has written ahead (see package catalog).
+// A node logs the new state of a path before a message reveals it (see package catalog). This file loads that state, so
+// that the node knows all that it has told its peers. recovery.go describes the whole.
 
-// replay loads the logged state. It returns for each such path the index of its last intent. After a loss of power the
-// folder may be older than the log, so replay leaves the paths to replayProved.
+// replay loads the logged state. For each path that has any, it returns the position of the last such intent. After a
+// power loss the folder may be older than the log, so replay leaves the paths to replayProved.
 func (r *run) replay(intents []index.Intent) map[string]int {
 	announced, seen := r.Catalog.Replay(intents, r.Unclean, r.loadLogged)
 	if seen == nil {
 		return announced
 	}
-	for _, k := range seen.Members { // what others have seen holds, whatever this node has lost
+	for _, k := range seen.Members { // this stays true, whatever this node has lost
 		if !r.Sessions.Members().Forgotten(members.ID(k.Node)) {
 			r.Sessions.SeenByMembers()[k.Node] = r.Sessions.SeenByMembers()[k.Node].Join(k.Seen)
 			r.Catalog.NoteStamps(k.Seen)

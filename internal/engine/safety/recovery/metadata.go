@@ -13,6 +13,9 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
+// A change of metadata takes several system calls, and a crash may come between them. This file completes the change,
+// without overwriting what a user has set since. recovery.go describes the whole.
+
 var recoverLabels = metadata.Labels{
 	Owner: "recover.owner", Xattrs: "recover.xattrs", Chmod: "recover.chmod", MTime: "recover.mtime",
 }
@@ -28,9 +31,10 @@ func (r *run) isHalfway(i index.Intent, info safefs.Info) bool {
 	return sameFile && mode && mtime
 }
 
-// finishMetadata sets the metadata of an intent that a crash may have interrupted, so that they do not look like a
-// user's. It returns the record. info describes the path, and mine is its entry in the index. What a user has set since
-// stays, and the record has the intended value, so that the scan finds a change.
+// finishMetadata sets the metadata of an intent that a crash may have interrupted, so that the half-done state does not
+// look like a user's change. info describes the path, and mine is its entry in the index. It returns the new record. A
+// value that a user has set since stays on disk, while the record gets the intended one, so that the scan finds the
+// change.
 func (r *run) finishMetadata(i index.Intent, info safefs.Info, mine *merkle.Entry) index.Disk {
 	before := r.Catalog.CurrentDisk(i.Path)
 	limited := metadata.LimitAgain(r.Folder, r.Catalog, i.Path, i.Entry, before)
@@ -41,7 +45,7 @@ func (r *run) finishMetadata(i index.Intent, info safefs.Info, mine *merkle.Entr
 	attributes := false
 	switch {
 	case goal.Kind == merkle.Symlink:
-	case merkle.SameEntry(mine, i.Entry): // the index has them
+	case merkle.SameEntry(mine, i.Entry): // the index has these attributes already
 		disk = folder.WithAttributes(disk, before)
 	case r.hasUsersXattrs(i, before):
 		disk.XattrHash = merkle.XattrHash(goal.Xattrs)
@@ -62,8 +66,8 @@ func (r *run) finishMetadata(i index.Intent, info safefs.Info, mine *merkle.Entr
 	return disk
 }
 
-// inherit gives path, which has the version e, the default ACL of its directory, as the last run has done or was about
-// to. It returns the record to set instead of disk.
+// inherit applies the default ACL of its directory to path, which has the version e. The last run has done that, or was
+// about to. It returns disk, updated to match.
 func (r *run) inherit(path string, e *merkle.Entry, disk index.Disk) index.Disk {
 	disk, err := metadata.InheritAgain(r.Folder, r.Catalog, path, e, disk)
 	if err != nil {
@@ -84,8 +88,8 @@ func (r *run) hasUsersXattrs(i index.Intent, before index.Disk) bool {
 	})
 }
 
-// isUsersMode reports whether a user has set the mode now, on a directory that was to go from before to that of goal.
-// To set attributes, a node may have made it writable for a moment.
+// isUsersMode reports whether a user has set the mode now on a directory whose mode was to change from before to that
+// of goal. If attributes is true, the node itself may have made the directory writable for a moment to set them.
 func (r *run) isUsersMode(now, before uint32, goal *merkle.Entry, attributes bool) bool {
 	if now == before || metadata.HasMode(r.Folder, now, goal) {
 		return false
@@ -100,8 +104,8 @@ func isModeOrWritable(got, mode uint32) bool {
 	return got == mode || got == mode|folder.Unlocked || got == mode|0o300
 }
 
-// RemakeDir makes a directory again as it was synced: one with other attributes would look like a user's. It returns
-// what to record, or zero.
+// RemakeDir recreates a directory with its synced mode and attributes, because any others would look like a user's
+// change. It returns the new record, or zero if there is nothing to record.
 func RemakeDir(f *folder.Folder, place placer.Direct, path string, before index.Disk, mine *merkle.Entry) (disk index.Disk, err error) {
 	if err := place.AddDir("recover.mkdir", path, before.Mode); err != nil || !mine.IsDir() {
 		return disk, err

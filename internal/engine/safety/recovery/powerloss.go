@@ -10,7 +10,8 @@ import (
 	"resonate/merkle"
 )
 
-// This file recovers the logged state after a loss of power, when the folder may be older than the log.
+// This file loads the logged state after a power loss, when the folder may be older than the log. It takes the place of
+// replay in log.go.
 
 // replayProved loads the newest logged state of each path that the disk confirms.
 func (r *run) replayProved(intents []index.Intent) {
@@ -26,8 +27,9 @@ func (r *run) replayProved(intents []index.Intent) {
 		if mine != nil && !e.Version.Vector.Covers(mine.Version.Vector) {
 			continue
 		}
-		// A note has entered with its move, if that has lasted. The logged one replaces it, because only that has the
-		// uncommitted edits from before the move.
+		// If a move has survived on disk, recoverMove has put its note into the tree. Otherwise the note is skipped.
+		// The logged note replaces the recovered one, because only it covers the uncommitted edits from before the
+		// move.
 		if n := reconcile.ParseNote(i.Path, e); n != nil && !n.Withdrawn() && mine == nil {
 			continue
 		}
@@ -49,9 +51,12 @@ func (r *run) isConfirmed(i index.Intent) bool {
 	return folder.SameDisk(disk, info) && r.holdsEntry(i.Path, info, i.Known.Entry)
 }
 
-// lostAfterRename finds the files that were saved here and renamed, and whose content the disk has lost. It returns
-// their old names, each with the position of the save in states. A peer may have the only copy under such a name. The
-// later states of that name would replace it, so they are left to the scan, whose versions have gaps.
+// lostAfterRename finds the files that were saved here and then renamed, and whose content the power loss has
+// destroyed. It returns their old names, each with the position of the save in states.
+//
+// A peer may have the only copy under the old name, and the later logged states of that name would replace it there. So
+// they are not loaded. The scan publishes the path instead, with a version that cannot displace lost ones (see package
+// lostversions).
 func (r *run) lostAfterRename(states []index.Intent) map[string]int {
 	newest, saves := make(map[string]int), make(map[merkle.Hash][]int)
 	for n, i := range states {

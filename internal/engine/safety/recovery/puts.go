@@ -13,11 +13,14 @@ import (
 	"resonate/merkle"
 )
 
+// A script can upload a file through the local API, which is called a put. This file undoes a put that a kill has
+// interrupted. recovery.go describes the whole.
+
 var errChanged = errors.New("it was changed here since")
 
 // undoPuts undoes the puts that a kill has interrupted, if neither the script nor a peer can know of them. Another node
-// may have put something else there since, and the two would conflict. The old file returns to its path, and the put
-// goes to the history. undoPuts returns the remaining intents.
+// may have accepted a different upload since, and the two would conflict. The old file returns to its path, and the
+// uploaded one goes to the history. undoPuts returns the remaining intents.
 func (r *run) undoPuts(intents []index.Intent) []index.Intent {
 	moved := slices.ContainsFunc(intents, func(i index.Intent) bool { return intent.KindOf(i).IsMove() })
 	if r.Unclean || moved || !r.Folder.Marker.Folder.Shared {

@@ -1,9 +1,20 @@
-// Package recovery finishes, at the start, what an earlier run had begun and not committed to the index.
+// Package recovery finishes, at the start, what the last run had begun and not committed to the index.
 //
-// It compares each intent in the log with the disk, and completes or undoes it, with one function for each kind
-// (intent.go). It loads the state that was logged before a message revealed it (log.go). It undoes the uploads that
-// nobody can know of (puts.go). Last, it checks each temporary file before removing it (temporary.go). Package crash
-// has the rules that apply after a loss of power.
+// The index is committed in groups, so after a crash it is behind the folder. Without recovery, a peer's version that
+// was just applied would look like a local edit, and a displaced file could be lost among the temporary ones. So each
+// change is first logged as an intent, and Run compares the intents with the disk:
+//
+//  1. It undoes the uploads of scripts that nobody can know of (puts.go).
+//  2. It loads the state that was logged before a message revealed it (log.go).
+//  3. It completes or undoes each remaining intent, with one function for each kind (intent.go).
+//  4. It examines each temporary file before removing it (temporary.go).
+//
+// After a kill, the folder is at least as new as the log. After a power loss (Config.Unclean) it may be older, so
+// logged state is used only if the disk confirms it (powerloss.go). Package lostversions has the other rules for that
+// case.
+//
+// A user may have changed any file since the crash. Recovery deletes no content that a user may have written: it moves
+// that back, to a conflict copy, or to the history.
 package recovery
 
 import (
@@ -88,7 +99,7 @@ func Run(c Config, intents []index.Intent) error {
 	return r.recover(r.undoPuts(intents))
 }
 
-// recover adds the swaps that have happened to the tree, and checks each temporary file before removing it.
+// recover replays the log, recovers each intent in order, and then clears the temporary directory.
 func (r *run) recover(intents []index.Intent) error {
 	intents = r.withoutVoid(intents)
 	r.returnEvicted(intents)
@@ -97,14 +108,14 @@ func (r *run) recover(intents []index.Intent) error {
 		r.recoverUndone(intents)
 	}
 	incoming := r.Host.ResumeBatch(intents)
-	held := heldFiles(r.root)
+	held := holdingFiles(r.root)
 	lastWith := make(map[string]int) // a swap that has waited for its flush has two intents with one temporary file
 	for n, i := range intents {
 		lastWith[i.Temp] = n
 	}
 	for n, i := range intents {
 		var err error
-		if last, ok := announced[i.Path]; ok && last > n && intent.KindOf(i) != intent.KindBatchPart { // its outcome is logged
+		if last, ok := announced[i.Path]; ok && last > n && intent.KindOf(i) != intent.KindBatchPart { // the outcome is in the log
 			if lastWith[i.Temp] == n {
 				err = r.recoverLeft(i)
 			}

@@ -57,7 +57,7 @@ func restart(t *testing.T, f *fixture.Fixture, intents ...index.Intent) (kept []
 	return kept
 }
 
-func TestKillAroundASwap(t *testing.T) {
+func TestKillAroundASwapLosesNoSyncedContent(t *testing.T) {
 	for _, row := range []struct {
 		name, suffix string // of the temporary file
 		swapped      bool

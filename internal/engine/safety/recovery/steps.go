@@ -12,7 +12,8 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// This file recovers the steps that give one path a new version. In each function, info describes what is at the path.
+// This file recovers the intents that give one path a new version. Each function decides from the disk whether the step
+// has happened, and info describes what is at the path now. recovery.go describes the whole.
 
 func (r *run) recoverPut(i index.Intent, info safefs.Info) { r.endStep(i, info, r.wasPut(i, info)) }
 
@@ -35,7 +36,8 @@ func (r *run) recoverDir(i index.Intent, info safefs.Info) {
 	r.endStep(i, info, info.Kind == safefs.Dir)
 }
 
-// recoverClearFile creates the directory if the file has made way for it, and otherwise moves the file back.
+// recoverClearFile recovers the replacement of a file by a directory. If the file is already in the history or a
+// conflict copy, it creates the directory. If the file is still under its temporary name, it moves it back.
 func (r *run) recoverClearFile(i index.Intent, info safefs.Info) {
 	before := r.Catalog.CurrentDisk(i.Path)
 	if info.Kind == 0 && isFileOrLink(before.Kind) && r.wasKept(i, before) {
@@ -49,7 +51,7 @@ func (r *run) recoverClearFile(i index.Intent, info safefs.Info) {
 	r.endStep(i, info, info.Kind == safefs.Dir)
 }
 
-// recoverClearDir makes a directory again that was removed for a file which never arrived.
+// recoverClearDir recreates a directory that was removed to make room for a file which never arrived.
 func (r *run) recoverClearDir(i index.Intent, info safefs.Info) {
 	before := r.Catalog.CurrentDisk(i.Path)
 	if info.Kind != 0 || before.Kind != merkle.Dir {
@@ -138,7 +140,8 @@ func (r *run) holdsEntry(path string, info safefs.Info, e *merkle.Entry) bool {
 	return e.IsDir()
 }
 
-// hasLeft reports whether a file has left its temporary name. Then it was put in place, whatever was written since.
+// hasLeft reports whether the incoming file of an intent is no longer under its temporary name. If so, it was put in
+// place, whatever has been written to it since.
 func (r *run) hasLeft(i index.Intent) bool {
 	info, err := r.root.Lstat(i.Temp)
 	return folder.Absent(err) || err == nil && r.same(i.Disk, info) != samefile.Yes

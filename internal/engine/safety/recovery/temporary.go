@@ -16,6 +16,10 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
+// This file decides what becomes of the files in the temporary directory. After an interrupted swap, such a file may be
+// the incoming version, which can be fetched again, or the displaced one, which may be the only copy of a user's work.
+// So each is identified before it is removed. recovery.go describes the whole.
+
 // recoverTemp handles the temporary file of a swap. It removes an incoming file, and moves a displaced one to the
 // history or its conflict copy. A file that differs from the record was written by a user during the swap: it goes
 // back, or becomes a conflict copy. A suspect file may be torn, so it becomes a conflict copy only if it is intact.
@@ -29,9 +33,9 @@ func (r *run) recoverTemp(i index.Intent, before index.Disk, suspect bool) error
 	}
 	switch {
 	case strings.HasSuffix(i.Temp, folder.Partial), // it was never at the path
-		r.Unclean && r.same(i.Disk, info).Or(r.standsAt(i.Path)) && info.MTime == i.Disk.MTime, // its flush had not ended
-		r.Unclean && r.holdsEntry(i.Temp, info, i.Entry),                                       // a restored backup has other inodes
-		r.isIncoming(i, i.Temp, info):                                                          // else a program wrote to it while it was in place
+		r.Unclean && r.same(i.Disk, info).Or(r.matchesRecord(i.Path)) && info.MTime == i.Disk.MTime, // its flush had not ended
+		r.Unclean && r.holdsEntry(i.Temp, info, i.Entry),                                            // a restored backup has other inodes
+		r.isIncoming(i, i.Temp, info):                                                               // else a program wrote to it while it was in place
 		return r.root.Remove("recover.remove", i.Temp)
 	case before.Kind != 0 && !r.isDisplaced(i, before, i.Temp) && !r.displaces(i):
 		if r.place.Rename("recover.back", i.Temp, i.Path) == nil {
@@ -48,8 +52,9 @@ func (r *run) recoverTemp(i index.Intent, before index.Disk, suspect bool) error
 	return r.place.ToHistoryOf(i.Temp, i.Path)
 }
 
-// returnEvicted moves back each file that an eviction had taken from its path, and had not removed yet. The crash may
-// have come before the check that finds a user's write. The folder is then as before that eviction.
+// returnEvicted moves back each file that an eviction had renamed away, and had not deleted yet. The crash may have
+// come before the check for a user's last write, so the file cannot simply be deleted. If it cannot go back, and
+// differs from the synced version, it becomes a conflict copy.
 func (r *run) returnEvicted(intents []index.Intent) {
 	for n, i := range intents {
 		if intent.KindOf(i) != intent.KindEvict || !strings.HasPrefix(i.Temp, folder.TmpDir+"/") || folder.Allowed(i.Path) != nil {
@@ -70,8 +75,8 @@ func (r *run) returnEvicted(intents []index.Intent) {
 	}
 }
 
-// recoverLeft handles the temporary file of a swap that had ended, well or not, when the node was killed. It removes
-// the file if it holds the incoming content. Otherwise the file was displaced, and goes to the history.
+// recoverLeft handles the temporary file of a swap that had already finished or failed when the node was killed. It
+// removes the file if that holds the incoming content. Otherwise the file was displaced, and goes to the history.
 func (r *run) recoverLeft(i index.Intent) error {
 	if !strings.HasPrefix(i.Temp, folder.TmpDir+"/") || r.Temps.IsPending(i.Temp) {
 		return nil
@@ -85,9 +90,9 @@ func (r *run) recoverLeft(i index.Intent) error {
 	return folder.IgnoreMissing(err)
 }
 
-// displaces reports whether the temporary file of an intent holds the content that was to be displaced. That is a
-// change which the index did not have yet, and from which the new version was made, or the synced file in a restored
-// backup.
+// displaces reports whether the temporary file of an intent holds the content that the swap was meant to displace,
+// although it does not match the record. That content is either a change that the index did not have yet, from which
+// the new version was made, or the synced file in a restored backup.
 func (r *run) displaces(i index.Intent) bool {
 	mine := r.tree.Get(i.Path)
 	if i.Old.IsZero() || !r.Unclean && mine.Live() && mine.Content == i.Old {
@@ -144,20 +149,20 @@ func (r *run) expendable() func(name string) bool {
 		var hash merkle.Hash
 		var err error
 		if hash, buf, err = r.Folder.ContentOf(name, buf); err != nil {
-			return r.linkStands(name)
+			return r.isCopyOfSyncedLink(name)
 		}
-		return hash == empty || transfer.IsHashedName(name, hash) || slices.ContainsFunc(known()[hash], r.standsAt)
+		return hash == empty || transfer.IsHashedName(name, hash) || slices.ContainsFunc(known()[hash], r.matchesRecord)
 	}
 }
 
-// linkStands reports whether name is a symbolic link, and there is one like it in the folder.
-func (r *run) linkStands(name string) bool {
+// isCopyOfSyncedLink reports whether name is a symbolic link, and a synced link with the same target is in the folder.
+func (r *run) isCopyOfSyncedLink(name string) bool {
 	target, err := r.root.Readlink(name)
 	if err != nil {
 		return false
 	}
 	for path, e := range r.tree.All("") {
-		if e.Kind == merkle.Symlink && e.Target == target && r.standsAt(path) {
+		if e.Kind == merkle.Symlink && e.Target == target && r.matchesRecord(path) {
 			return true
 		}
 	}
@@ -175,8 +180,8 @@ func (r *run) contents() map[merkle.Hash][]string {
 	return known
 }
 
-// standsAt reports whether the file at path still matches its record.
-func (r *run) standsAt(path string) bool {
+// matchesRecord reports whether the file at path still matches its record.
+func (r *run) matchesRecord(path string) bool {
 	info, err := r.root.Lstat(path)
 	return err == nil && folder.SameDisk(r.Catalog.CurrentDisk(path), info)
 }
@@ -184,8 +189,8 @@ func (r *run) standsAt(path string) bool {
 // Where the file system cannot exchange two names, a swap is three moves: the old file to a holding name, the new one
 // to the path, and the old one to the temporary name. Each move may be a link and an unlink.
 
-// heldFiles returns the temporary files that have a holding name.
-func heldFiles(root *safefs.Root) (held []string) {
+// holdingFiles returns the temporary files that have a holding name.
+func holdingFiles(root *safefs.Root) (held []string) {
 	entries, _ := root.ReadDir(folder.TmpDir) // clearTemporary reports an error
 	for _, e := range entries {
 		if safefs.IsHoldingName(e.Name) {
@@ -204,8 +209,8 @@ func (r *run) isHeldFor(i index.Intent, name string, info safefs.Info) bool {
 	return r.same(before, info) == samefile.Yes || r.isDisplaced(i, before, name) || r.holdsOld(i, name)
 }
 
-// endSwap undoes or completes such a swap, if one of held is the old file of an intent. The folder is then as before or
-// after an atomic swap.
+// endSwap undoes or completes a swap of three moves, if one of held is the old file of the intent. The folder is then
+// as it would be before or after an atomic swap.
 func (r *run) endSwap(i index.Intent, held []string) error {
 	if intent.KindOf(i) != intent.KindPut || !strings.HasPrefix(i.Temp, folder.TmpDir+"/") || folder.Allowed(i.Path) != nil {
 		return nil

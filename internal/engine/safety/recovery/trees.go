@@ -17,7 +17,8 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// This file recovers the moves and the recursive deletions.
+// This file recovers the intents of moves and of recursive deletions. An "announced" one was made by a user here, and
+// logged before the peers were told. recovery.go describes the whole.
 
 // whereNow returns the current name of path, after the moves among later.
 func (r *run) whereNow(path string, later []index.Intent) string {
@@ -33,8 +34,8 @@ func (r *run) whereNow(path string, later []index.Intent) string {
 	return path
 }
 
-// replacedByMove reports whether one of the intents has renamed what info describes to path, where the index still has
-// something else. A move needs a free path, so that was deleted.
+// replacedByMove reports whether the file that info describes was moved to path by one of intents, while the index
+// still has another file there. A move needs a free name, so that other file must have been deleted.
 func (r *run) replacedByMove(path string, info safefs.Info, intents []index.Intent) bool {
 	return !r.resembles(r.Catalog.CurrentDisk(path), info) && slices.ContainsFunc(intents, func(i index.Intent) bool {
 		return i.Path == path && intent.KindOf(i).IsMove() && r.resembles(i.Disk, info)
@@ -77,8 +78,8 @@ func (r *run) enterMove(i index.Intent) {
 	}
 }
 
-// moverOf returns the author of a move. After a loss of power the tree may lack versions that this node had sent before
-// its own move, so the entries of that move need gaps.
+// moverOf returns the author of a move. After a power loss, the tree may lack versions that this node had sent before
+// its own move. The author is then marked as uncertain, so that the moved entries cannot displace those versions.
 func (r *run) moverOf(i index.Intent) reconcile.Author {
 	by := lostversions.AuthorOf(i.Entry.Version)
 	if r.Unclean && intent.KindOf(i) == intent.KindAnnouncedMove {

@@ -9,10 +9,11 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// After a power loss, btrfs can have a displaced file back at its path, and in the history too. That happens even if
-// the index has its successor already. The scan would publish the old content as a user's change.
+// After a power loss, btrfs can have a displaced file both back at its path and in the history, even if the index
+// already has its successor. The scan would publish the old content as a user's change. This file prevents that.
 
-// recoverUndone gives each such file the version with which it had arrived, so that the peers' later ones replace it.
+// recoverUndone finds the files that are back at their paths and also linked in the history. It gives each the version
+// with which it had arrived, so that the peers' later versions replace it.
 func (r *run) recoverUndone(intents []index.Intent) {
 	undone := make(map[string]bool)
 	for _, i := range intents {

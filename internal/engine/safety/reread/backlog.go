@@ -10,6 +10,8 @@ import (
 	"resonate/internal/control"
 )
 
+// This file orders the files that are read again after an unclean boot, and counts the progress. reader.go reads them.
+
 // A recordedFile is a file as it was recorded.
 type recordedFile struct {
 	Path  string
@@ -20,7 +22,7 @@ type recordedFile struct {
 // A backlog holds the files that are queued for Boot, the most recently modified first: programs that write in place
 // keep writing to the same files. The zero backlog is empty.
 type backlog struct {
-	order   []*recordedFile // may hold files that are done
+	order   []*recordedFile // sorted; may still contain files that were removed
 	pending map[string]*recordedFile
 	count   control.Progress
 	begun   time.Time // when the first batch was taken

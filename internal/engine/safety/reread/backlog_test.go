@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestBacklog(t *testing.T) {
+func TestBacklogReadsTheNewestFirstAndKeepsItsPosition(t *testing.T) {
 	q := newBacklog([]recordedFile{{"old", 1, 10}, {"newest", 3, 10}, {"large", 2, batchBytes}})
 	check := func(position int64, batch ...string) {
 		t.Helper()

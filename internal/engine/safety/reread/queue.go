@@ -1,5 +1,6 @@
-// Package reread keeps the files that must be read again although their stat is as recorded, each with its reasons.
-// Until then their records prove nothing about their contents.
+// Package reread queues the files that must be hashed again although their size and times match their records. Each has
+// one or more reasons why its content may have changed unnoticed. Until a file is read, its record proves nothing about
+// its content.
 package reread
 
 import (
@@ -47,10 +48,10 @@ func (q *Queue) Has(path string, why Reason) bool {
 	return why&Tick != 0 && !q.tick[path].IsZero() || why&Boot != 0 && q.boot.has(path) || why&FailedSync != 0 && q.failedSync[path]
 }
 
-// Len returns how many files are queued for a single reason.
+// Len returns how many files are queued for why, which must be a single reason.
 func (q *Queue) Len(why Reason) int { return q.part(why).Len() }
 
-// Remove takes a single reason from a file, and reports whether it had that.
+// Remove clears why, which must be a single reason, for a file. It reports whether the file was queued for it.
 func (q *Queue) Remove(path string, why Reason) bool { return q.part(why).Remove(path) }
 
 // Below returns, sorted, the files at and below top that are queued for a single reason.

@@ -15,6 +15,9 @@ import (
 	"resonate/merkle"
 )
 
+// This file hashes all files again in the background after an unclean boot, and resumes after a restart. queue.go says
+// why.
+
 // A Reader is a Queue that reads the files queued for Boot, in the background. It only compares hashes, and leaves a
 // file that differs to the scan. Set its exported fields, and call Begin. The loop owns it.
 type Reader struct {
@@ -25,11 +28,11 @@ type Reader struct {
 	Log     *slog.Logger
 
 	loaded  bool
-	wanted  bool          // files were still to be read at the start
-	upTo    int64         // of those, files with a later mtime were already read
-	batch   []string      // is being read
-	hashes  []merkle.Hash // of the batch; nil until it is read
-	partial atomic.Int64  // how many bytes of it are read
+	wanted  bool          // there were files to read when this run started
+	upTo    int64         // files with a later mtime have been read already
+	batch   []string      // the paths that a worker is reading
+	hashes  []merkle.Hash // the hashes of batch; nil until the worker has finished
+	partial atomic.Int64  // how many bytes of batch have been read
 }
 
 // Begin decides what is to be read: all files after an unclean boot, else those that the last run did not get to.
@@ -65,9 +68,9 @@ func (x *Reader) Load() {
 	}
 }
 
-// NextBatch ends the batch that was read, and starts to read the next. Call it once the first scan has ended. It
-// returns the files that differ from the tree. They have left the queue, so the caller must mark their records for
-// rereading before a commit.
+// NextBatch collects the result of the last batch, and starts to read the next. Call it only after the first scan has
+// ended. It returns the files whose content differs from the tree. They have left the queue, so the caller must mark
+// their records for rereading before the next commit, or a crash would forget them.
 func (x *Reader) NextBatch(now time.Time) (differing []string) {
 	if x.hashes != nil && x.Loop.Context().Err() == nil {
 		for i, path := range x.batch {
@@ -78,7 +81,7 @@ func (x *Reader) NextBatch(now time.Time) (differing []string) {
 		}
 		x.batch, x.hashes = nil, nil
 		x.partial.Store(0)
-		x.Catalog.CommitLater() // the position
+		x.Catalog.CommitLater() // saves the position
 		if x.boot.Len() == 0 {
 			x.Log.Info("all files have been read again")
 		}

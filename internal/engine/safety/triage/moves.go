@@ -6,12 +6,14 @@ import (
 	"resonate/merkle"
 )
 
-// Moves finds the deleted files that are still there under another name, which are no part of a burst. A new file may
-// be a deleted one under another inode: after cp and rm, after a save by rename, or after each mount of a FAT disk.
+// This file keeps the deletions that belong to renames from counting towards a burst.
+
+// Moves finds the deleted files that still exist under another name. It matches them by inode, and also by content or
+// fingerprint, because the inode changes with cp and rm, with a save by rename, and with each mount of a FAT disk.
 type Moves struct {
 	files    map[samefile.Key]bool
-	copies   map[samefile.Fingerprint]int // the new files that are not read
-	contents map[merkle.Hash]int          // of those that are read
+	copies   map[samefile.Fingerprint]int // counts the new files that are not hashed yet
+	contents map[merkle.Hash]int          // counts the new files that are hashed
 }
 
 // NewMoves returns a Moves that knows no file.
@@ -30,7 +32,8 @@ func (m Moves) Add(d index.Disk, content merkle.Hash, isNew bool) {
 	}
 }
 
-// Claim reports whether a deleted file is among those that were added. Each new file stands for one deleted file.
+// Claim reports whether a deleted file is among those that were added. A new file with the same content or fingerprint
+// can be claimed only once.
 func (m Moves) Claim(d index.Disk, content merkle.Hash) bool {
 	copied := samefile.FingerprintOf(d)
 	switch {

@@ -7,7 +7,7 @@ import (
 	"resonate/merkle"
 )
 
-func TestMoves(t *testing.T) {
+func TestDeletedFileIsFoundUnderAnotherNameOnlyOnce(t *testing.T) {
 	deleted, copied := index.Disk{Inode: 1, Size: 5, MTime: 9}, index.Disk{Inode: 2, Size: 5, MTime: 9}
 	text, other, unread := merkle.Hash{1}, merkle.Hash{2}, merkle.Hash{}
 	for _, row := range []struct {

@@ -1,6 +1,10 @@
 // Package triage decides whether a local change is a user's edit that may be published, or has to be held or undone. It
-// changes nothing: the replica acts on the verdict, and a dry run lists it. Bursts are judged afterwards, by a
-// reconcile.Guard.
+// changes nothing: the replica acts on the verdict, and a dry run lists it.
+//
+// A hold that the last run has stored continues if it still applies. Otherwise judgeNew asks the guards in this order:
+// a restored backup (backupguard), a missing disk (capacity), damage, a held file of the same repository or database
+// (hold.Units), missing evidence of a change (ctimecheck), and the receive-only mode. Bursts are judged afterwards, by
+// a reconcile.Guard.
 //
 // Moves finds the deletions and rewrites that are only parts of renames, and so no burst.
 package triage
@@ -23,7 +27,7 @@ import (
 // A Verdict says what becomes of a change.
 type Verdict struct {
 	Do   Action
-	Hold hold.Hold // for Withhold. Since is 0 if it begins now
+	Hold hold.Hold // set for Withhold. Its Since is 0 if the hold is new
 }
 
 // An Action is the kind of a Verdict.
@@ -31,14 +35,14 @@ type Action uint8
 
 // The actions.
 const (
-	Publish  Action = iota // it is an edit
+	Publish  Action = iota // the change is a user's edit
 	Nothing                // the node only receives, and the path has its synced version
-	Withhold               // it is held, and perhaps undone
-	Repair                 // it comes from an old copy, and gets the synced metadata again
+	Withhold               // the change is held, and perhaps undone
+	Repair                 // the file comes from an old copy, and gets the synced metadata back
 	Evict                  // the state is older than the folder: the missing file counts as not downloaded
-	Record                 // it equals a version that is not selected: it counts as downloaded, and gets the synced metadata
-	SetAside               // it has the name of another version that is not selected, and becomes a conflict copy
-	Clash                  // it is reported, and left alone: see catalog.Clash
+	Record                 // the file equals an unselected version: it counts as downloaded, with the synced metadata
+	SetAside               // the file has the name of a different unselected version, and becomes a conflict copy
+	Clash                  // the file is reported, and left alone: see catalog.Clash
 )
 
 func withhold(reason index.HoldReason) Verdict { return Verdict{Withhold, hold.Hold{Reason: reason}} }
@@ -97,8 +101,8 @@ func (r *Rules) Judge(c Change) Verdict {
 	return v
 }
 
-// TakesName reports whether a change would replace a version that this machine has left out. A file manager would
-// write its own files again and again, so those may.
+// TakesName reports whether a change would replace a synced version that this machine has left out. A file manager's
+// own files are exempt, because it would write them again and again.
 func (r *Rules) TakesName(c Change) bool {
 	if !r.Catalog.IsLeftOut(c.Path) {
 		return false
@@ -107,14 +111,15 @@ func (r *Rules) TakesName(c Change) bool {
 	return Replaces(synced, c.Attrs) && !reconcile.IsDesktopFile(c.Path)
 }
 
-// resumed returns the stored hold of a path, if it still applies. A hold that yields is judged again with each change.
+// resumed returns the hold that the last run has stored for the path, and whether it still applies. A hold that only
+// yields to the peers is not resumed, except during a revert: it is judged again with each change.
 func (r *Rules) resumed(c Change, synced *merkle.Entry) (h hold.Hold, ok bool) {
 	h = c.Before
 	if h.Reason == 0 || c.Cause != reconcile.Edited {
 		return h, false
 	}
 	if h.Reverting {
-		// Recovery clears the suspicion of the record of a revert that was completed.
+		// If the revert was completed, recovery has cleared Suspect in the record.
 		rec := r.Catalog.Record(c.Path)
 		if rec == nil || !rec.Suspect || !synced.Live() || c.Judged {
 			return h, false
@@ -125,7 +130,7 @@ func (r *Rules) resumed(c Change, synced *merkle.Entry) (h hold.Hold, ok bool) {
 		if !h.Is(hold.OldCopy) {
 			return h, false
 		}
-		h.Reverting = c.Attrs == nil // else a user has edited the old copy
+		h.Reverting = c.Attrs == nil // if the file exists, a user has edited the old copy
 	}
 	switch {
 	case !changesContent(synced, c.Attrs):
@@ -189,8 +194,8 @@ func (r *Rules) mayBeOnMissingDisk(c Change, synced *merkle.Entry) bool {
 	return c.Attrs == nil && c.Trigger == changecheck.ByScan && synced.Live() && !c.Judged && r.Capacity.Resized()
 }
 
-// lacksEvidence reports whether a scan has found a change that no program seems to have made. One that the last run has
-// held for another reason is older than that run's scans.
+// lacksEvidence reports whether a scan has found a change that no program seems to have made (see package ctimecheck).
+// A change that the last run has held for another reason is exempt, because its ctime predates that run's scans.
 func (r *Rules) lacksEvidence(c Change, synced *merkle.Entry) bool {
 	isUsers := c.Trigger == changecheck.ByEvent || c.Judged || c.Cause != reconcile.Edited
 	wasJudged := c.Before.Reason != 0 && c.Before.Reason != index.HeldWithoutEvidence
@@ -255,11 +260,11 @@ func changesContent(synced *merkle.Entry, have *merkle.Attributes) bool {
 	return synced.Live() != (have != nil) || Replaces(synced, have)
 }
 
-// Files on disk belong to the user, even after a crash. The synced version replaces one only if it is crash crash
-// remnants, or if an earlier run had begun to replace this very content: because a failed write-back or a check proved
-// it damaged, the user asked for a revert, or it was changed under another node's lock.
-
 // damage returns the reason to undo a change that is not a user's work, and 0 for any other.
+//
+// Files on disk belong to the user, even after a crash. The synced version replaces one only if it is a crash remnant,
+// or if an earlier run had begun to replace this very content: because a failed write-back or a check proved it
+// damaged, the user asked for a revert, or it was changed under another node's lock.
 func (r *Rules) damage(c Change, synced *merkle.Entry) index.HoldReason {
 	rec := r.Catalog.Record(c.Path)
 	switch {
@@ -273,8 +278,9 @@ func (r *Rules) damage(c Change, synced *merkle.Entry) index.HoldReason {
 	return 0
 }
 
-// isUnwanted reports whether c is what a suspect record wants replaced. Without a fingerprint, that is a file whose
-// content has changed although no program wrote to it: a failing disk changes neither size nor mtime.
+// isUnwanted reports whether c is the content that a suspect record is to have replaced. If the record has no
+// fingerprint of that, c must be a file whose content has changed although no program wrote to it: a failing disk
+// changes neither size nor mtime.
 func isUnwanted(c Change, rec *catalog.Record) bool {
 	if unwanted := rec.Unwanted(); !unwanted.IsZero() {
 		return unwanted == Fingerprint(c.Attrs)

@@ -13,6 +13,9 @@ import (
 	"resonate/syncproto"
 )
 
+// This file withdraws deletions from the connected peers. Withdraw is the side of the node whose folder was removed,
+// and Restorer that of a peer. run.go describes the whole.
+
 const (
 	deliveryTime = 10 * time.Second // how long a node that stops waits for its peers to read its last messages
 	applyTime    = time.Minute      // how long a restore waits for the deletions to be applied
@@ -36,10 +39,11 @@ func Withdraw(sessions *session.Manager, paths []string) {
 	ctx, cancel := context.WithTimeout(context.Background(), deliveryTime)
 	defer cancel()
 	for _, p := range asked {
-		awaitHangUp(ctx, p.Link) // so it has read all up to the Bye
+		awaitHangUp(ctx, p.Link) // the peer has then read all up to the Bye
 	}
 }
 
+// awaitHangUp waits until the peer closes the link, or ctx ends.
 func awaitHangUp(ctx context.Context, link session.Link) {
 	for {
 		stream, err := link.AcceptBlocks(ctx)

@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	pause      = 3 * time.Second  // without a deletion ends a run, unless a program is still at work
-	blindPause = 30 * time.Second // takes its place on a system that does not show that
+	pause     = 3 * time.Second  // a run ends after this long without a deletion, unless a program is at work
+	longPause = 30 * time.Second // replaces pause on a system that cannot list open files
 )
 
 // A Run is the deletions that have followed each other without a pause. It belongs to the replica's loop.
@@ -30,30 +30,32 @@ type Run struct {
 	folder *folder.Folder
 	loop   *loop.Loop
 
-	published map[string]*merkle.Entry // what the deletions have replaced
+	published map[string]*merkle.Entry // the version that each deletion has replaced
 	began     time.Time                // zero: there is no run
-	last      time.Time                // when it was last seen to go on
-	due       time.Time                // when to check whether it has ended
-	ended     time.Time                // when the previous run did
+	last      time.Time                // when the run was last extended
+	due       time.Time                // when to check whether the run has ended
+	ended     time.Time                // when the previous run ended
 	checking  bool
 }
 
 // NewRun returns an empty run.
 func NewRun(f *folder.Folder, l *loop.Loop) *Run { return &Run{folder: f, loop: l} }
 
-// Found notes that the synced version e is gone from the disk. Its deletion may be published later, or be held. Files
-// that are newer than the run do not prolong it, or a program's temporary files would keep it from ever ending.
+// Found is called when the synced version e is found missing from the disk, before its deletion is published or held.
+// It extends the current run. A file that is newer than the run does not, or a program's temporary files would keep the
+// run from ever ending.
 func (r *Run) Found(e *merkle.Entry, now time.Time) {
 	if e.Live() && !r.began.IsZero() && e.MTime <= r.began.UnixNano() {
 		r.prolong(now)
 	}
 }
 
-// prolong keeps the ends of two runs blindPause apart. The check reads the open files of all processes, and a database
-// that deletes its journal after each commit would have it repeated all the time.
+// prolong extends the run. It also keeps the ends of two runs at least longPause apart. The check for the end reads
+// the open files of all processes, and a database that deletes its journal after each commit would trigger it
+// constantly.
 func (r *Run) prolong(now time.Time) {
 	r.last, r.due = now, now.Add(pause)
-	if earliest := r.ended.Add(blindPause); r.due.Before(earliest) {
+	if earliest := r.ended.Add(longPause); r.due.Before(earliest) {
 		r.due = earliest
 	}
 }
@@ -67,7 +69,8 @@ func (r *Run) Published(path string, old *merkle.Entry, now time.Time) {
 	r.published[path] = old
 }
 
-// EndAfterPause ends the run after a pause.
+// EndAfterPause ends the run once no deletion has come for a while, and no program is still changing the folder. It
+// checks the second on a worker.
 func (r *Run) EndAfterPause(now time.Time) {
 	switch {
 	case r.began.IsZero() || r.checking:
@@ -82,19 +85,22 @@ func (r *Run) EndAfterPause(now time.Time) {
 	}
 }
 
+// checked handles the result of EndAfterPause. atWork says that a program is changing the folder, and known that the
+// system can tell.
 func (r *Run) checked(atWork, known bool, now time.Time) {
 	switch r.checking = false; {
-	case now.Before(r.due): // it has gone on meanwhile
+	case now.Before(r.due): // a deletion has extended the run during the check
 	case atWork || r.markerIsDeleted():
 		r.prolong(now)
-	case !known && now.Sub(r.last) < blindPause:
-		r.due = r.last.Add(blindPause)
+	case !known && now.Sub(r.last) < longPause:
+		r.due = r.last.Add(longPause)
 	default:
 		r.began, r.ended, r.published = time.Time{}, now, nil
 	}
 }
 
-// markerIsDeleted is false for a folder that was only renamed or unmounted: its open root still leads to the marker.
+// markerIsDeleted reports whether the folder's marker was deleted. It is false for a folder that was only renamed or
+// unmounted, because the open root still leads to the marker.
 func (r *Run) markerIsDeleted() bool {
 	_, err := r.folder.Root.Lstat(folder.MarkerPath)
 	return folder.Absent(err)
@@ -108,8 +114,8 @@ func (r *Run) OfRemoval() []string {
 	return slices.Sorted(maps.Keys(r.published))
 }
 
-// A Withdrawal publishes again what a run has deleted. The folder's own tree does not get these versions: it has no
-// files any more.
+// A Withdrawal has new versions that bring back the files which a run has deleted, for a store. They do not enter this
+// node's own tree, because its folder is gone.
 type Withdrawal struct {
 	Began    time.Time // of the run
 	Versions map[string]*merkle.Entry
@@ -119,16 +125,16 @@ type Withdrawal struct {
 func (r *Run) Withdrawal(tree *merkle.Tree, by reconcile.Author) *Withdrawal {
 	w := &Withdrawal{Began: r.began, Versions: make(map[string]*merkle.Entry)}
 	for path, old := range r.published {
-		if now := tree.Get(path); old.Live() && !now.Live() && !r.isSpent(path, tree) {
+		if now := tree.Get(path); old.Live() && !now.Live() && !r.isStaleJournal(path, tree) {
 			w.Versions[path] = reconcile.Publish(cmp.Or(now, reconcile.Publish(old, nil, by)), &old.Attributes, by)
 		}
 	}
 	return w
 }
 
-// isSpent reports whether a path is a journal that is no newer than its database. SQLite has deleted it after a commit,
-// and would undo that if it came back.
-func (r *Run) isSpent(path string, tree *merkle.Tree) bool {
+// isStaleJournal reports whether a path is a journal that is no newer than its database. SQLite has deleted that journal after
+// a commit, and would roll the commit back if the journal returned.
+func (r *Run) isStaleJournal(path string, tree *merkle.Tree) bool {
 	u, role := appfiles.Of(path, appfiles.ByName)
 	database := tree.Get(u.Root)
 	if !database.Live() {

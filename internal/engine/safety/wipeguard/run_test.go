@@ -26,7 +26,7 @@ func TestWhichDeletionsBelongToARemoval(t *testing.T) {
 		{"a pause", pause, false, true, 0, last},
 		{"a slow program", time.Hour, true, true, 0, both},
 		{"a pause, programs unknown", pause, false, false, 0, both},
-		{"a long pause, programs unknown", blindPause, false, false, 0, last},
+		{"a long pause, programs unknown", longPause, false, false, 0, last},
 		{"held deletions", pause, false, true, -time.Hour, both},
 		{"temporary files", pause, false, true, time.Second, last},
 	} {
@@ -55,18 +55,18 @@ func TestWhichDeletionsBelongToARemoval(t *testing.T) {
 func TestConstantDeletionsAreCheckedRarely(t *testing.T) {
 	f, began := fixture.New(t), time.Now()
 	r, checks := NewRun(f.Folder, f.Loop), 0
-	for now := began; now.Before(began.Add(2 * blindPause)); now = now.Add(time.Second) {
+	for now := began; now.Before(began.Add(2 * longPause)); now = now.Add(time.Second) {
 		if r.Published("db-journal", nil, now); !now.Before(r.due) {
 			r.checked(false, true, now)
 			checks++
 		}
 	}
 	if checks != 2 {
-		t.Errorf("the programs were checked %d times in %v, want 2", checks, 2*blindPause)
+		t.Errorf("the programs were checked %d times in %v, want 2", checks, 2*longPause)
 	}
 }
 
-func TestProgramAtWork(t *testing.T) {
+func TestOnlyAnotherProcessInAChangingFolderIsAtWork(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux shows the open directories of processes")
 	}
