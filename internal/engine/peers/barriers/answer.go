@@ -9,19 +9,22 @@ import (
 	"resonate/syncproto"
 )
 
-// A reply is a peer's barrier that awaits its answer. This node answers when its other peers have announced everything,
-// and their versions of paths have arrived.
+// This file answers the barriers of peers. barriers.go describes the whole.
+
+// A reply is a peer's barrier that this node has not answered yet. The asker may hear of other nodes' versions only
+// through this node. So the answer waits until the other peers have answered a barrier of this node, and their versions
+// of paths have arrived.
 type reply struct {
 	to    *session.Peer
 	asks  *syncproto.Barrier
 	on    *Barrier // the barrier for the other peers; nil: it has passed
-	fence *Barrier // the one that finds the absent peers
+	fence *Barrier // the barrier that finds the absent peers, and closes their sessions
 	paths []string
 	since time.Time
 }
 
-// awaitsNewEntries reports whether a reply waits for local changes. Those may wait for a lock of the asker, so this has
-// a limit.
+// awaitsNewEntries reports whether a reply has to wait for local changes to be published. The wait ends after
+// ContentTime, because those changes may need a lock that the asker holds, which would be a deadlock.
 func (bs *Set) awaitsNewEntries(a *reply) bool {
 	left := ContentTime - time.Since(a.since)
 	if !a.asks.NewEntries || left <= 0 || !bs.host.HasUnpublished(a.asks.Path, a.since) {
@@ -39,14 +42,14 @@ func (bs *Set) Answer(p *session.Peer, m *syncproto.Barrier) {
 	}
 	a := &reply{to: p, asks: m, since: time.Now()}
 	if m.Fence && len(bs.replies) < session.MaxUnanswered {
-		a.fence = bs.begin(Barrier{hasty: true, fence: true}, bs.except(p.ID)...)
+		a.fence = bs.begin(Barrier{skipAbsent: true, fence: true}, bs.except(p.ID)...)
 	}
 	if len(m.Asked) > 0 && len(bs.replies) < session.MaxUnanswered {
 		about := locking.Scope{Kind: locking.OnePath, Path: m.Path}
 		if m.Below {
 			about.Kind = locking.Tree
 		}
-		a.on = bs.askOn(Barrier{about: about, only: m.Only, passOn: m.Fence}, m.Asked)
+		a.on = bs.askAndForward(Barrier{about: about, only: m.Only, passOn: m.Fence}, m.Asked)
 	}
 	if a.on == nil {
 		a.on, a.fence = a.fence, nil

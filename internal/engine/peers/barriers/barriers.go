@@ -2,10 +2,13 @@
 //
 // A lock holder leaves behind a vector of what it has seen. If the next holder has not seen all of that, it sends each
 // peer a barrier: a request to answer when the peer has announced all its versions. Announcements arrive in order, so
-// the new holder then knows every version that the peer had. It does not wait long for a silent peer: that peer's
-// versions are reconciled later, like any others.
+// the new holder then knows every version that the peer had.
 //
-// A barrier also serves to find out whether a peer still answers.
+// A Barrier is open until each of its peers has answered, has disconnected, or has timed out. It has then passed. The
+// versions of a peer that timed out are reconciled later, like any others. A peer is asked only after the trees have
+// been compared, and may extend the timeout by replying that its answer is coming (answer.go).
+//
+// A barrier also serves to find out whether a peer still answers (probe.go).
 package barriers
 
 import (
@@ -24,7 +27,7 @@ import (
 
 const (
 	AnswerTime  = 3 * time.Second  // how long a barrier waits for peers; for a persistent one, how long they may be silent
-	ContentTime = time.Minute      // the same, for a peer that has said that it is still receiving versions
+	ContentTime = time.Minute      // how long it waits for a peer that says that it is still receiving
 	askAgain    = 10 * time.Second // the interval at which a persistent barrier is repeated: a peer may drop one
 )
 
@@ -41,9 +44,11 @@ type Host interface {
 	// ToRelay returns the paths in the scope of a peer's barrier whose incoming versions that peer may hear of only
 	// through this node.
 	ToRelay(to *session.Peer, m *syncproto.Barrier) []string
-	// Relays reports whether such a version is still on its way in, and arrives by itself.
+	// Relays reports whether the version of a path that ToRelay has returned is still being received, and will arrive
+	// without a user's help.
 	Relays(to *session.Peer, path string) bool
-	// HasUnpublished reports whether new entries at or below a path, which were there at a time, are not published yet.
+	// HasUnpublished reports whether new entries at or below path, which already existed at the time at, are not
+	// published yet.
 	HasUnpublished(path string, at time.Time) bool
 }
 
@@ -59,7 +64,7 @@ type Set struct {
 	open    map[uint64]*Barrier // by ID
 	lastID  uint64
 	replies []*reply
-	owed    merkle.Vector // what earlier lock holders left: a node with the newest versions has seen it
+	owed    merkle.Vector // what earlier lock holders had seen, and this node has to catch up with
 }
 
 // New returns an empty Set. peers are the current sessions, and stay up to date.
@@ -67,7 +72,7 @@ func New(self merkle.NodeID, cat *catalog.Catalog, l *loop.Loop, peers map[merkl
 	return &Set{self: self, catalog: cat, loop: l, peers: peers, host: host, open: make(map[uint64]*Barrier)}
 }
 
-// except returns the sessions with all nodes but some.
+// except returns the sessions with all peers but the given nodes.
 func (bs *Set) except(nodes ...merkle.NodeID) []*session.Peer {
 	return slices.DeleteFunc(slices.Collect(maps.Values(bs.peers)), func(p *session.Peer) bool { return slices.Contains(nodes, p.ID) })
 }
@@ -84,12 +89,12 @@ func (bs *Set) Len() int { return len(bs.open) }
 // Owed returns what earlier lock holders had seen.
 func (bs *Set) Owed() merkle.Vector { return bs.owed }
 
-// Owe adds to what Owed returns.
+// Owe adds v to the vector that Owed returns.
 func (bs *Set) Owe(v merkle.Vector) { bs.owed = bs.owed.Join(v) }
 
 // Probe begins a barrier that does not wait for absent peers. It returns nil if there is nobody to wait for.
 func (bs *Set) Probe(peers ...*session.Peer) *Barrier {
-	return bs.begin(Barrier{hasty: true}, peers...)
+	return bs.begin(Barrier{skipAbsent: true}, peers...)
 }
 
 // AskLost begins a barrier for a node that has lost the lock of a scope, which it held with token.
@@ -135,16 +140,16 @@ func (bs *Set) TakeAnswer(p *session.Peer, m *syncproto.Barrier) {
 // A Barrier has passed when every peer has said that it has announced all that it knew when the barrier began.
 type Barrier struct {
 	id       uint64
-	silent   map[*session.Peer]bool // the peers that have not answered; true: it was asked
+	silent   map[*session.Peer]bool // the peers that have not answered; the value is whether it was asked
 	answered []merkle.NodeID        // the peers that have answered
 	since    time.Time
 	until    time.Time
-	// Peers also wait for versions that they are receiving in this scope, since this node may hear of those through
-	// them alone. Zero: no scope.
-	about locking.Scope
-	only  bool            // the versions outside about are not needed
-	asked []merkle.NodeID // the nodes already asked, which peers skip; nil: peers do not forward it
-	hasty bool            // a change waits for it, so it does not wait for absent peers
+	// about is a scope in which the peers first wait for the versions that they are still receiving, because this node
+	// may hear of those only through them. It is zero if there is no such scope.
+	about      locking.Scope
+	only       bool            // the versions outside about are not needed
+	asked      []merkle.NodeID // the nodes already asked, which peers skip; nil: peers do not forward it
+	skipAbsent bool            // absent peers are not waited for, because a change waits for the barrier
 
 	lowPriority bool      // see syncproto.Barrier
 	newEntries  bool      // see syncproto.Barrier
@@ -152,25 +157,29 @@ type Barrier struct {
 	repeated    time.Time // when the peers were last asked again
 
 	fence  bool         // the connections to peers that do not answer are closed: see syncproto.Barrier
-	passOn bool         // and the peers are asked to do the same
-	lost   merkle.Token // of the lock that this node has lost: see AskLost
+	passOn bool         // the peers are asked to set fence too
+	lost   merkle.Token // the token of the lock that this node has lost: see AskLost
 	later  bool         // a peer has lost the same lock later
 }
 
 // Passed reports whether b waits for no peer any more, because all have answered or were given up. nil has passed.
 func (b *Barrier) Passed() bool { return b == nil || len(b.silent) == 0 }
 
-// Persist makes b wait for a peer as long as bytes come from it, however much it has to announce first. That is for a
-// lock that a user or a program has asked for. A change does not wait so long: it is reconciled later. b may be nil.
+// Persist makes b wait for a peer as long as bytes come from it, however much it has to announce first. That is meant
+// for a lock that a user or a program has asked for. An ordinary change does not wait that long, because it can be
+// reconciled later. b may be nil.
 func (b *Barrier) Persist() {
 	if b != nil && !b.persistent {
 		b.persistent, b.repeated = true, time.Now()
 	}
 }
 
-// AfterGrant asks every peer to announce all that it has, and what it is receiving in about. It returns nil if this
-// node already has the version that the last lock holder left. If that holder has left nothing and mounted is true,
-// the sessions with absent peers are closed. With only, the peers need announce nothing outside about.
+// AfterGrant begins the barrier that follows the grant of a lock. It asks every peer to announce all that it has, and
+// what it is receiving in about. With only, the peers need announce nothing outside about. It returns nil if this node
+// has already seen what the earlier holders left.
+//
+// If it is unknown what the last holder left, and mounted is true, the sessions with absent peers are closed, because
+// one of them may be that holder.
 func (bs *Set) AfterGrant(g *locking.Grant, about locking.Scope, only, mounted bool) *Barrier {
 	missing := g.Unknown
 	for _, l := range g.Left {
@@ -182,12 +191,12 @@ func (bs *Set) AfterGrant(g *locking.Grant, about locking.Scope, only, mounted b
 		return nil
 	}
 	fence := g.Unknown && mounted
-	return bs.askOn(Barrier{about: about, only: only, fence: fence, passOn: fence}, nil)
+	return bs.askAndForward(Barrier{about: about, only: only, fence: fence, passOn: fence}, nil)
 }
 
-// askOn is AskAll for the peers that are not in asked. They ask their own peers in turn: the last lock holder may be
-// connected to only one of them.
-func (bs *Set) askOn(b Barrier, asked []merkle.NodeID) *Barrier {
+// askAndForward begins b for the peers that are not in asked. They forward it to their own peers, because the last lock holder
+// may be connected to only one of them.
+func (bs *Set) askAndForward(b Barrier, asked []merkle.NodeID) *Barrier {
 	asked = append(slices.Clone(asked), bs.self)
 	peers := bs.except(asked...)
 	for _, p := range peers {
@@ -196,7 +205,7 @@ func (bs *Set) askOn(b Barrier, asked []merkle.NodeID) *Barrier {
 	if len(asked) > syncproto.MaxAsked {
 		asked = nil
 	}
-	b.asked, b.hasty = asked, true
+	b.asked, b.skipAbsent = asked, true
 	return bs.begin(b, peers...)
 }
 
@@ -214,11 +223,11 @@ func (bs *Set) AskAll(about locking.Scope) *Barrier {
 	return bs.begin(Barrier{about: about}, bs.except()...)
 }
 
-// begin starts the barrier b with the given peers.
+// begin starts the barrier b with the given peers. It returns nil if there is no peer to wait for.
 func (bs *Set) begin(b Barrier, peers ...*session.Peer) *Barrier {
 	now := time.Now()
 	peers = slices.DeleteFunc(peers, hasNothing)
-	peers = slices.DeleteFunc(peers, func(p *session.Peer) bool { return b.hasty && p.Silence.Absent(now) && b.giveUp(bs, p, now) })
+	peers = slices.DeleteFunc(peers, func(p *session.Peer) bool { return b.skipAbsent && p.Silence.Absent(now) && b.giveUp(bs, p, now) })
 	if len(peers) == 0 {
 		return nil
 	}
@@ -234,17 +243,19 @@ func (bs *Set) begin(b Barrier, peers ...*session.Peer) *Barrier {
 		}
 	}
 	bs.askCompared(&b)
-	bs.loop.WakeIn(ProbeAfter) // Expire finds out when it ends
+	bs.loop.WakeIn(ProbeAfter) // Expire then schedules the timeout
 	return &b
 }
 
-// hasNothing reports whether a peer is not compared, has no files and takes none. A witness stays so.
+// hasNothing reports whether a peer is send-only, has no files, and is not compared. That is the permanent state of a
+// witness, for which no barrier waits.
 func hasNothing(p *session.Peer) bool { return !p.Compared && p.SendOnly && p.Root.IsZero() }
 
 // errSilent ends the session with a peer that may have lost a lock.
 var errSilent = errors.New("it does not respond, and may have lost a lock")
 
-// giveUp notes that b does not wait for a peer any more. It returns true.
+// giveUp is called when b stops waiting for a peer. If b fences and the peer is absent, it closes the session. It
+// always returns true.
 func (b *Barrier) giveUp(bs *Set, p *session.Peer, now time.Time) bool {
 	if b.fence && p.Silence.Absent(now) && bs.peers[p.ID] == p {
 		p.Close(errSilent)
@@ -274,10 +285,10 @@ func (bs *Set) Expire(now time.Time) {
 			b.prolong(now)
 		}
 		for p := range b.silent {
-			if bs.peers[p.ID] != p || !now.Before(b.until) || b.hasty && p.Silence.Absent(now) {
+			if bs.peers[p.ID] != p || !now.Before(b.until) || b.skipAbsent && p.Silence.Absent(now) {
 				b.giveUp(bs, p, now)
 				delete(b.silent, p)
-			} else if b.hasty {
+			} else if b.skipAbsent {
 				bs.watchSilence(p, now)
 			}
 		}
@@ -290,7 +301,8 @@ func (bs *Set) Expire(now time.Time) {
 	}
 }
 
-// prolong moves the end of a persistent barrier behind the last byte from its peers, and has them asked again in time.
+// prolong extends the timeout of a persistent barrier to AnswerTime after the last byte from its peers. Every askAgain,
+// it marks them as not asked, so that the request is repeated.
 func (b *Barrier) prolong(now time.Time) {
 	again := now.Sub(b.repeated) >= askAgain
 	for p := range b.silent {
@@ -303,8 +315,9 @@ func (b *Barrier) prolong(now time.Time) {
 	}
 }
 
-// watchSilence makes the loop check again when p counts as absent. If p is late, the other peers are sent a barrier
-// that they forward to p. So all nodes find out at the same time, and not one after the other.
+// watchSilence wakes the loop at the time when p would count as absent. If the answer of p is late, it also sends the
+// other peers a barrier that they forward to p. So all nodes detect the absence at the same time, instead of each
+// waiting in turn.
 func (bs *Set) watchSilence(p *session.Peer, now time.Time) {
 	s := &p.Silence
 	bs.loop.WakeIn(s.Left(now))

@@ -7,6 +7,9 @@ import (
 	"resonate/internal/engine/peers/session"
 )
 
+// This file uses barriers to find out early that a peer which something waits for is absent. barriers.go describes the
+// whole.
+
 const (
 	ProbeAfter = 200 * time.Millisecond // how long a wait may take until the nodes that it depends on are probed
 	ProbeAgain = 500 * time.Millisecond // between the probes of one wait
@@ -15,7 +18,8 @@ const (
 // A Prober finds out during a wait whether peers are absent. The zero value has not begun.
 type Prober struct{ since, probed time.Time }
 
-// Probe probes the peers that owe no answer yet, if that is due. It reports whether it was.
+// Probe sends a probe to each peer that does not owe an answer already, if the wait has lasted ProbeAfter and the last
+// probe is ProbeAgain old. It reports whether that was so.
 func (w *Prober) Probe(bs *Set, now time.Time) bool {
 	if w.since.IsZero() {
 		w.since = now

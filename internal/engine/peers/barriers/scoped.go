@@ -5,6 +5,8 @@ import (
 	"resonate/locking"
 )
 
+// This file has the barriers that ask one peer about one scope. barriers.go describes the whole.
+
 // AskAbout begins a persistent barrier that asks one peer to announce all that it has in a scope.
 func (bs *Set) AskAbout(p *session.Peer, about locking.Scope) *Barrier {
 	b := bs.begin(Barrier{about: about, only: true}, p)

@@ -28,7 +28,8 @@ type Host interface {
 	// Locate returns the place of the content that a peer has asked for, and whether there is one. flush is true if the
 	// peer may be about to evict its own copy, so that the file must be durable first.
 	Locate(to *session.Peer, path string, content merkle.Hash) (at Location, found, flush bool)
-	// GivesUp reports whether a located file only stands for its synced content. It is then published as it is.
+	// GivesUp reports whether the located file cannot be served, because it only stands in for its synced content, as a
+	// git index does that was refreshed here. The file is then published as it is.
 	GivesUp(to *session.Peer, file string) bool
 	// Search looks for a content under any name, for a peer that needs it at path. Locate finds it afterwards.
 	Search(to *session.Peer, path string, content merkle.Hash, size int64) error
@@ -45,10 +46,10 @@ type Host interface {
 // A Location is where a content is stored.
 type Location struct {
 	File string // in the folder, or among resonate's own files
-	Path string // whose version it is
+	Path string // the synced path of which File is a version
 }
 
-// Options are the surroundings of a Server.
+// Options has the dependencies of a Server.
 type Options struct {
 	Context  context.Context // ends with the replica
 	Folder   *folder.Folder
@@ -68,7 +69,7 @@ type Server struct {
 
 	o       Options
 	offers  offers
-	rereads map[string]int // by path: see outdated.go; only the loop uses it
+	rereads map[string]int // counts the rereads of each path (outdated.go); only the loop uses it
 }
 
 // New returns a Server.
@@ -148,7 +149,8 @@ func (s source) find(path string, content merkle.Hash) (file, error) {
 	if err != nil || !has {
 		return file{}, syncproto.ErrGone
 	}
-	// A lazy node asks for a content of its own before it evicts the file. A power cut must not undo its rename here.
+	// The peer is a lazy node that may evict its own copy after this request. So the directories above the file are
+	// flushed first, or a power loss could undo the rename that has put the last copy here.
 	for dir := at.File; evicts && dir != ""; {
 		dir, _ = merkle.SplitPath(dir)
 		if err := s.server.o.Folder.Root.Sync(cmp.Or(dir, ".")); err != nil {

@@ -13,9 +13,12 @@ import (
 	"resonate/syncproto"
 )
 
-// A node offers a large new file to its peers while it reads the file. They fetch the blocks before the announcement,
-// so reading and sending overlap. The node does not offer a path that is already synced, nor a file that has the size
-// of a synced one and may be its copy: the peers would have most of it already.
+// This file lets peers fetch a large new file while this node is still hashing it, so that reading and sending overlap.
+// The node offers the hashes of the blocks that it has read so far, under a random name, and announces the file as
+// usual afterwards.
+//
+// It does not offer a path that is already synced, or a file that has the size of a synced one and may be its copy,
+// because the peers would have most of the blocks already.
 
 // offerPause is the default of Server.OfferPause.
 const offerPause = 100 * time.Millisecond
@@ -32,20 +35,20 @@ type offer struct {
 	mu   sync.Mutex
 	list merkle.BlockList // as far as it was read
 	last time.Time        // when it was last sent, or reading began
-	made bool             // it was sent at all
+	made bool             // some blocks have been offered
 }
 
 // offers are the offers that peers may fetch from: the open one, whose file is being read, and the one before it, which
 // peers may still be fetching. It is safe for concurrent use.
 type offers struct {
-	sending transfer.Uploads // of these, and of what is announced
+	sending transfer.Uploads // the progress of the peers, for offered and announced files
 
 	mu            sync.Mutex
 	open, earlier *offer
 }
 
-// begin opens an offer. It returns nil if another is open, if the file has several names, or if it was offered already.
-// A file is read twice if it was renamed, or if an event came while it was read.
+// begin opens an offer. It returns nil if another is open, if the file has several hard links, or if the same file was
+// just offered. That happens when a file is read twice, after a rename or an event during the read.
 func (o *offers) begin(path string, info safefs.Info) *offer {
 	o.mu.Lock()
 	defer o.mu.Unlock()

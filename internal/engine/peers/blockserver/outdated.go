@@ -7,20 +7,23 @@ import (
 	"resonate/syncproto"
 )
 
-// The node of a pass scans its folder once. If a file changes before a peer has fetched it, no event brings a newer
-// version, and the peer would ask in vain for the one that is gone. So the node looks at what it serves.
+// During a pass, a node may scan its folder once and not watch it. If a file changes before a peer has fetched it, no
+// event leads to a newer version, and the peer would ask in vain for the old one. So this file compares each served
+// file with its record, and has a changed one read again.
 
-// maxRereads is how often a pass reads a file again. The peer then reports it, and the pass can end.
+// maxRereads is how often a pass reads one file again. After that the peer reports the file as a problem, and the pass
+// can end.
 const maxRereads = 5
 
 // A scannedFile is what a pass has recorded of a file. It is the zero value in a daemon.
 type scannedFile struct {
 	path string
 	disk index.Disk
-	open bool // for writing. Writes through a memory map need not change its times
+	open bool // open for writing, and writes through a memory map need not change its times
 }
 
-// compare compares a file with its record. It has no Reader if it could not be opened.
+// compare compares a file that is about to be served with its record was. If the file was replaced or is gone (f.Reader
+// is nil), it has the folder scanned. If it may have been written to, it marks f as unverified.
 func (s *Server) compare(f *file, was scannedFile) {
 	switch {
 	case was.disk.Kind != merkle.File:
@@ -31,7 +34,8 @@ func (s *Server) compare(f *file, was scannedFile) {
 	}
 }
 
-// An unverifiedContent is verified while it is served. A file that was only appended to still has all its blocks.
+// An unverifiedContent is a file that may have changed, whose blocks are verified while they are served. It is still
+// worth serving, because a file that was only appended to has all its old blocks.
 type unverifiedContent struct {
 	syncproto.Content
 	server  *Server

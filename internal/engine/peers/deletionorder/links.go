@@ -13,7 +13,8 @@ import (
 // AddLink adds a link, unless it is in the queue with that target. It waits at least until Place is called.
 func (q *Queue) AddLink(path, target string) { q.addFollower(&entry{path: path, target: target}) }
 
-// ReleaseLinks removes the placed links that await no entry of their targets, and calls resume for each.
+// ReleaseLinks removes the placed links that no longer wait for an entry of their targets, and calls resume for each.
+// awaits reports whether a link has to wait for a file.
 func (q *Queue) ReleaseLinks(awaits func(link, file string) bool, resume func(path string)) {
 	if len(q.links) == 0 {
 		return

@@ -1,12 +1,14 @@
-// Package deletionorder keeps deletions behind the earlier new files that may replace the deleted ones, as an archive
-// does. So a peer has one or the other if the sender goes away.
+// Package deletionorder keeps deletions behind the earlier new files that may replace the deleted ones. A user who
+// packs files into an archive and deletes them should not leave a peer with neither, if the sender goes away.
 //
 // rule.go decides which files could be such a replacement. The sender applies that rule to the files that it has not
 // published (Unsent), and the receiver to those that it has not received (Queue). Later files do not delay a deletion,
 // and neither do files that are blocked, as by a full disk.
 //
 // The receiver keeps a link behind the earlier new entries below its target in the same way: see links.go. Deletions
-// and links are called followers.
+// and links are called followers. A follower is unplaced at first, because earlier files may not be announced yet. Once
+// the peer has announced them, Place puts it behind all files in the queue. It is released when none of those that it
+// needs is still coming.
 //
 // Everything here belongs to the replica's loop.
 package deletionorder
@@ -21,7 +23,7 @@ import (
 // A Queue has the new files and the waiting followers of one session, by path.
 type Queue struct {
 	placed       list.List // of *entry, the oldest first
-	unplaced     list.List // of *entry: the followers before which more files may belong
+	unplaced     list.List // of *entry: the followers that earlier files may still have to precede
 	files        map[string]*list.Element
 	followers    map[string]*list.Element
 	links        map[string]bool // the followers that are links
@@ -29,7 +31,7 @@ type Queue struct {
 	awaited      string          // the file at which Release has last stopped early
 	anyDisplaced bool            // see TakeDisplaced
 	run          *Run            // the latest
-	weakest      *Run            // the smallest that Release has left waiting; nil: not known
+	smallestRun  *Run            // the smallest run that Release has left waiting; nil if unknown
 }
 
 type entry struct {
@@ -40,7 +42,7 @@ type entry struct {
 	target    string // of a link, as a path in the folder
 	follows   bool
 	placed    bool // of a follower
-	displaced bool // it has lost its place once
+	displaced bool // it has been moved back to unplaced once: see RemoveFile
 }
 
 // NewQueue returns an empty Queue.
@@ -51,8 +53,8 @@ func NewQueue() *Queue {
 // IsEmpty reports whether the queue has no path.
 func (q *Queue) IsEmpty() bool { return len(q.files)+len(q.followers) == 0 }
 
-// AddFile adds a new file, or a directory that may bring some. One that is in the queue keeps its place. Otherwise it
-// shares the place of the directory with, if that is in the queue.
+// AddFile adds a new file, or a directory that may contain some. A path that is in the queue keeps its position.
+// Otherwise it is inserted right after the directory named by with, if that is in the queue, or else at the end.
 func (q *Queue) AddFile(path, with string, size int64) {
 	q.RemoveFollower(path)
 	switch dir := q.files[with]; {
@@ -65,8 +67,8 @@ func (q *Queue) AddFile(path, with string, size int64) {
 	}
 }
 
-// RemoveFile removes a file. One that has not arrived may be announced again, perhaps under another name. So the
-// followers behind it lose their places, but each only once.
+// RemoveFile removes a file. If it has not arrived, it may be announced again, perhaps under another name. So the
+// followers behind it become unplaced again, but each only once, so that they cannot wait forever.
 func (q *Queue) RemoveFile(path string, arrived bool) {
 	file := q.files[path]
 	if file == nil {
@@ -134,7 +136,7 @@ func (q *Queue) Place(now time.Time) {
 		if e.placed = true; !e.displaced {
 			q.displaceable++
 		}
-		if q.weakest = nil; e.run == nil && e.target == "" {
+		if q.smallestRun = nil; e.run == nil && e.target == "" {
 			q.run = q.run.add(e.size, now)
 			e.run = q.run
 		}
@@ -142,10 +144,11 @@ func (q *Queue) Place(now time.Time) {
 	}
 }
 
-// Release removes the deletions that are behind no coming file that could replace them, and calls resume for each.
+// Release removes the placed deletions that no earlier file could replace, and calls resume for each. Only the files
+// for which isComing is true count.
 func (q *Queue) Release(isComing func(path string) bool, resume func(path string)) {
-	var smallest entry // of the coming files so far
-	var weakest *Run
+	var smallest entry // the smallest file so far that is still coming
+	var smallestRun *Run
 	for el := q.placed.Front(); el != nil && len(q.followers) > max(q.unplaced.Len(), len(q.links)); {
 		e := el.Value.(*entry)
 		switch el = el.Next(); {
@@ -154,17 +157,17 @@ func (q *Queue) Release(isComing func(path string) bool, resume func(path string
 			q.RemoveFollower(e.path)
 			resume(e.path)
 		case e.follows:
-			if e.awaited = smallest.path; weakest == nil || e.run.bytes < weakest.bytes {
-				weakest = e.run
+			if e.awaited = smallest.path; smallestRun == nil || e.run.bytes < smallestRun.bytes {
+				smallestRun = e.run
 			}
 		case e.size > 0 && (smallest.size == 0 || e.size < smallest.size) && isComing(e.path):
-			if smallest = *e; q.weakest != nil && q.weakest.mayBecome(e.size) { // all the rest waits
+			if smallest = *e; q.smallestRun != nil && q.smallestRun.mayBecome(e.size) { // all later deletions wait too
 				q.awaited = e.path
 				return
 			}
 		}
 	}
-	q.weakest = weakest
+	q.smallestRun = smallestRun
 }
 
 // Awaited reports whether a follower is in the queue, and a file that it waits for, if one is known.

@@ -1,10 +1,12 @@
-// Package joining keeps the files that a joining node brings from taking the names of the folder's files.
+// Package joining keeps the files that a joining node brings from taking the names of the folder's files. Here "the
+// folder" is the shared one, as the members have it. A join has these steps:
 //
-// The node announces none of its own versions until it has read its disk, has then compared its tree with that of a
-// member, has the folder's rule files (rules.go), and knows which of its files are outdated (outdated.go). A path that
-// both have is contested. The node's version of it stays withheld until the folder's has replaced it
-// (internal/reconcile/joinfiles.go). So does what depends on it: the paths below it, and the rest of its git repository
-// or database. The join is over when no path is contested.
+//  1. The node reads its disk, and then compares its tree with that of a member. It announces none of its own versions.
+//  2. It applies the folder's rule files (rules.go), and asks which of its files are outdated (outdated.go).
+//  3. It sorts its paths. A path that both sides have is contested. The others are announced.
+//  4. Its version of a contested path stays withheld until the folder's has replaced it
+//     (internal/reconcile/joinfiles.go). So do the paths below it, and the rest of its git repository or database.
+//  5. The join ends when no path is contested.
 //
 // A node that is send-only, has the policy latest or joins through a store (store.go) only keeps its outdated files
 // back. Its other files meet the folder's as in any conflict.
@@ -44,8 +46,9 @@ type Host interface {
 	IsDisposable() bool
 	// Ask asks the connected members about files, and later calls done in the loop. It fails if source gives no answer.
 	Ask(source merkle.NodeID, files []File, done func([]Verdict, error))
-	// SetAside takes outdated paths out of the tree. It holds the files among held, and moves those among dropped to
-	// the history. A directory is removed when it is empty. In both lists, it follows its contents.
+	// SetAside takes outdated paths out of the tree. It holds the files in held for approval, and moves those in
+	// dropped to the history. A directory is removed when it is empty. In both lists, a directory comes after its
+	// contents.
 	SetAside(held, dropped []string)
 	// Adopt makes e the synced version of a path that has its content, unless that has an unpublished change.
 	Adopt(path string, e *merkle.Entry) bool
@@ -81,16 +84,16 @@ type join struct {
 	inviter merkle.NodeID // zero: the node is not joining
 
 	comparing map[merkle.NodeID]*differences // the comparisons under way
-	first     *differences                   // the last complete one, until the paths are sorted
-	source    merkle.NodeID                  // its peer
-	announced map[string]bool                // the rule files that were announced since its session began
+	first     *differences                   // the last complete comparison, until the paths are sorted
+	source    merkle.NodeID                  // the peer of that comparison
+	announced map[string]bool                // the rule files announced since the session with source began
 	answered  map[string]bool                // differing paths at which the folder has nothing that would replace ours
 
 	sorted    bool            // the contested paths are known; until then, any path may be
 	contested map[string]bool // the folder's version has yet to replace this node's
-	outdated  map[string]File // those of them that it replaces without a conflict copy
-	units     map[string]int  // how many of them are in each repository or database
-	withheld  map[string]bool // to be announced once they are free
+	outdated  map[string]File // the contested paths that are replaced without a conflict copy
+	units     map[string]int  // the number of contested paths in each repository or database
+	withheld  map[string]bool // own paths that are announced once nothing contested delays them
 	reviewAt  int             // the number of contested paths at which withheld is looked at again
 }
 
@@ -98,8 +101,8 @@ type join struct {
 type differences struct {
 	entries, subtrees []string // the paths at which the peer has other entries, and the directories that only it has
 	rules             []string // the rule files among entries
-	early             bool     // it began before the disk was read
-	inquiry           *inquiry // that follows it, or nil
+	early             bool     // the comparison began before the disk was read
+	inquiry           *inquiry // the inquiry that follows the comparison, or nil
 }
 
 // New returns the state of a node that is not joining. Call Load next.
@@ -146,12 +149,12 @@ func (s *State) end() {
 	}
 }
 
-// hasFolder reports whether a peer's tree stands for the folder. That of another newcomer does not.
+// hasFolder reports whether a peer's tree represents the shared folder. The tree of another joining node does not.
 func (s *State) hasFolder(p Peer) bool {
 	return s.Active() && (p.ID == s.inviter || len(p.Seen) > 0 || !s.c.Host.IsMember(s.inviter))
 }
 
-// isOwn reports whether only this node has had a part in e, which may be nil.
+// isOwn reports whether the version vector of e, which may be nil, contains only this node.
 func (s *State) isOwn(e *merkle.Entry) bool {
 	return e != nil && len(e.Version.Vector) == 1 && e.Version.Vector[0].Node == s.c.Self
 }
@@ -164,8 +167,8 @@ func (s *State) Connected(id merkle.NodeID) {
 	}
 }
 
-// Comparing notes that a comparison with a peer's tree begins. It returns the directories that have to be compared name
-// by name even if the tree has nothing in them, because the disk has.
+// Comparing is called when a comparison with a peer's tree begins. It returns the directories with unpublished changes
+// below them. These have to be compared name by name, even if the tree has nothing in them yet.
 func (s *State) Comparing(id merkle.NodeID) map[string]bool {
 	if !s.Active() {
 		return nil
@@ -181,7 +184,7 @@ func (s *State) Comparing(id merkle.NodeID) map[string]bool {
 	return dirs
 }
 
-// Equal notes that a peer has the same tree.
+// Equal is called when a peer has the same tree. That ends the join, if the peer represents the folder.
 func (s *State) Equal(p Peer) {
 	if s.hasFolder(p) {
 		s.end()
@@ -258,7 +261,8 @@ func IsPackedRefs(path string) bool {
 // unitOf returns the repository or the database that path may belong to, or else path.
 func unitOf(path string) string { return appfiles.Named(path).Root }
 
-// Announced notes a peer's version of a path. A deletion displaces nothing, nor does a version that stems from ours.
+// Announced is called with each version that a peer announces. A deletion, or a version that descends from this node's,
+// displaces nothing, so it ends the contest of its path.
 func (s *State) Announced(path string, theirs *merkle.Entry) {
 	if s.Sorting() && isRuleFile(path) {
 		s.announced[path] = true
@@ -272,7 +276,8 @@ func (s *State) Announced(path string, theirs *merkle.Entry) {
 	}
 }
 
-// Entering notes that e becomes the synced version of a path.
+// Entering is called when e becomes the synced version of a path. Unless e is this node's own, that ends the contest of
+// the path.
 func (s *State) Entering(path string, e *merkle.Entry) {
 	if len(s.contested) > 0 && !s.isOwn(e) {
 		s.settle(path)
@@ -286,7 +291,7 @@ func (s *State) settle(path string) {
 	}
 }
 
-// Advance takes the join as far as it can go. Call it in each turn.
+// Advance performs the steps of the join that are possible now. Call it in each turn of the loop.
 func (s *State) Advance() {
 	switch {
 	case s.first == nil || s.c.Host.Reading():
@@ -317,7 +322,8 @@ func (s *State) own() (paths []string) {
 	return paths
 }
 
-// sort finds the contested paths. The others are announced next: no comparison has shown them to the peers.
+// sort finds the contested paths. It adds all own paths to withheld, so that release announces those that are free: no
+// comparison has shown them to the peers.
 func (s *State) sort() {
 	s.c.Host.Reveal()
 	s.setAsideOutdated(s.first.inquiry)
@@ -336,7 +342,7 @@ func (s *State) sort() {
 	s.first, s.answered, s.announced, s.sorted, s.reviewAt = nil, nil, nil, true, len(s.contested)
 }
 
-// release announces the withheld paths that are free by now.
+// release announces the withheld paths that no longer depend on a contested one.
 func (s *State) release() {
 	var free []string
 	for path := range s.withheld {

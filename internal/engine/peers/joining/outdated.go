@@ -44,9 +44,9 @@ type Verdict byte
 // The bits of a Verdict.
 const (
 	Had      Verdict = 1 << iota // the folder has had this content at this path
-	SameDate                     // and with this date
-	Gone                         // it has nothing at the path now
-	Replaced                     // it has something else there now
+	SameDate                     // it has had that content with this mtime, too
+	Gone                         // the folder has nothing at the path now
+	Replaced                     // the folder has something else at the path now
 )
 
 // Present returns Gone, Replaced or 0 for a file whose path has the entry e in the folder.
@@ -102,8 +102,9 @@ func (s *State) inquire() (answered bool) {
 	return false
 }
 
-// brought returns what this node has brought at a path. The folder's rule files come before the inquiry, so one that
-// they have displaced is a conflict copy by now. It is asked about under its former name.
+// brought returns the file that this node has brought at a path. The folder's rule files are applied before the
+// inquiry, so an own rule file that they have displaced is a conflict copy by now. It is returned under its former
+// name.
 func (s *State) brought(path string) (f File, ok bool) {
 	e := s.c.Tree.Get(path)
 	attrs := s.c.Host.Found(path)
@@ -116,10 +117,11 @@ func (s *State) brought(path string) (f File, ok bool) {
 	return FileOf(path, attrs), true
 }
 
-// setAsideOutdated acts on the answer. A directory is outdated if all in it is.
+// setAsideOutdated applies the rules at the top of this file to the verdicts in q. A directory is outdated only if
+// everything in it is.
 func (s *State) setAsideOutdated(q *inquiry) {
 	needed := q.unitsWithNewWork()
-	outdated, kept := make(map[string]bool), make(map[string]bool) // the directories that have such paths
+	outdated, kept := make(map[string]bool), make(map[string]bool) // the directories with such paths below them
 	for _, path := range slices.AppendSeq(s.own(), s.c.Host.Paths().With(pathview.Changed)) {
 		if _, asked := slices.BinarySearch(q.paths, path); !asked && s.c.Host.Found(path) != nil {
 			markAbove(kept, path)
@@ -163,6 +165,7 @@ func (s *State) setAsideOutdated(q *inquiry) {
 	s.c.Host.SetAside(held, dropped)
 }
 
+// markAbove adds all directories above path to dirs.
 func markAbove(dirs map[string]bool, path string) {
 	for dir, _ := merkle.SplitPath(path); dir != "" && !dirs[dir]; dir, _ = merkle.SplitPath(dir) {
 		dirs[dir] = true
@@ -183,8 +186,9 @@ func (q *inquiry) unitsWithNewWork() map[string]bool {
 	return units
 }
 
-// isRefOfKeptRepository reports whether path is a loose ref of a git repository that the folder still has. If that is
-// gone there, git has packed or deleted it. Held, it would hide the packed ref, which looks like a conflict.
+// isRefOfKeptRepository reports whether path is a loose ref of a git repository that the folder still has. If the
+// folder lacks the ref, git has packed or deleted it. Such a ref is not held, because it would hide the packed ref,
+// which looks like a conflict.
 func (q *inquiry) isRefOfKeptRepository(path string) bool {
 	f, _ := gitrepo.Locate(path)
 	if f.Role != gitrepo.Ref && f.Role != gitrepo.RemoteRef {
@@ -194,8 +198,9 @@ func (q *inquiry) isRefOfKeptRepository(path string) bool {
 	return asked && q.verdicts[head]&Gone == 0
 }
 
-// IsOutdated reports whether a peer's version replaces this node's own at a path without a trace. A disposable node
-// has no dates worth keeping.
+// IsOutdated reports whether a peer's version may replace this node's own at a path, without a conflict copy and
+// without keeping its date. On a disposable node that includes any file with equal content, because its dates are not
+// worth keeping.
 func (s *State) IsOutdated(path string, theirs *merkle.Entry) bool {
 	if !s.Yields(path) {
 		return false

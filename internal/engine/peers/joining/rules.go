@@ -10,9 +10,10 @@ import (
 	"resonate/merkle"
 )
 
-// A joining node has the folder's rule files in effect before it shows or gives up a file of its own. Until the paths
-// are sorted, its answers to comparisons leave its own entries out, and a version that would displace one of them
-// waits. The entries that the rules ignore are then withdrawn, as if they had been ignored from the start.
+// A joining node must not reveal a file that the folder's rules ignore, or lose one to a peer's version. So this file
+// makes it wait for the folder's rule files. Until the paths are sorted, its answers to comparisons leave out its own
+// entries, and a version that would displace one of them waits. The entries that the rules ignore are then withdrawn,
+// as if they had been ignored from the start. joining.go describes the whole.
 
 // isRuleFile reports whether a path may hold rules. A conflict copy of a rule file does.
 func isRuleFile(path string) bool {
@@ -24,8 +25,8 @@ func ruleFilesIn(paths []string) []string {
 	return slices.DeleteFunc(slices.Clone(paths), func(path string) bool { return !isRuleFile(path) })
 }
 
-// awaitsRules reports whether a rule file that the comparison has found is still to come. It finds all those in the
-// directories in which this node has files.
+// awaitsRules reports whether a rule file that the comparison has found is still to be applied. The comparison finds
+// all rule files in the directories in which this node has files.
 func (s *State) awaitsRules() bool {
 	d := s.first
 	for len(d.rules) > 0 && !s.awaits(d.rules[0]) {

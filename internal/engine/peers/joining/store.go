@@ -8,9 +8,10 @@ import (
 	"resonate/merkle"
 )
 
-// A store shows the trees of several machines, in short sessions, and may lack a content for good. So no join waits
-// for its versions. The node judges its files once, before it reads or uploads any. A file that its successor may
-// replace gets the version that it had in the folder, like that of a member who was away. Nothing is withheld then.
+// This file is the join through a store (see joining.go). A store shows the trees of several machines in short
+// sessions, and may lack a content permanently, so the join cannot wait for its versions. Instead the node judges its
+// files once, before it downloads or uploads any. An outdated file that its successor may replace gets the version that
+// it once had in the folder, as if the node were a member that has been away. Nothing is withheld after that.
 
 // A Past returns the versions of a path that the folder has now, and those that have ended. None is a tombstone.
 type Past func(path string) (present, ended []*merkle.Entry)

@@ -1,8 +1,8 @@
-// Package pause knows whether the user has paused a node.
+// Package pause implements "resonate pause" and "resonate resume" for one node.
 //
 // A paused node has no peers: it ends its sessions and refuses new ones, with the pause as the reason. It still adds
-// local changes to its tree, like a node without peers. They are merged afterwards, as after any time apart. The user
-// asked for the pause, so it outlives the process. It ends with resume, or at the given time.
+// local changes to its tree, like a node without peers. They are merged afterwards, as after any time apart. The pause
+// is stored, so it survives a restart. It ends with resume, or at the time that the user has given.
 package pause
 
 import (

@@ -9,11 +9,13 @@ import (
 	"resonate/syncproto"
 )
 
+// This file counts the progress of downloads. progress.go describes the whole.
+
 // Incoming counts what comes in from all peers. The zero value is ready.
 type Incoming struct {
 	since           time.Time // zero: nothing is under way
 	announced, done Count
-	totals          map[merkle.NodeID]Count // of the transfers that peers have under way
+	totals          map[merkle.NodeID]Count // the total that each peer has reported for its transfer
 	meter           meter
 }
 
@@ -28,7 +30,7 @@ func (in *Incoming) Announce(c Count) {
 // Withdraw undoes Announce.
 func (in *Incoming) Withdraw(c Count) { in.announced = in.announced.Plus(Count{-c.Files, -c.Bytes}) }
 
-// Finish counts announced files that are dealt with.
+// Finish counts announced files that have been applied or dropped.
 func (in *Incoming) Finish(c Count) { in.done = in.done.Plus(c) }
 
 // Expect notes the total of a peer's transfer. nil or zero ends that transfer.
@@ -44,7 +46,7 @@ func (in *Incoming) Expect(peer merkle.NodeID, m *syncproto.Total) {
 	in.Announce(Count{})
 }
 
-// Idle is called when all announced files are dealt with. The count starts again, unless a peer has more.
+// Idle is called when no announced file is left. It resets the count, unless a peer has reported that more will follow.
 func (in *Incoming) Idle() {
 	if len(in.totals) == 0 {
 		*in = Incoming{}
@@ -60,7 +62,8 @@ type Partial struct {
 	since          time.Time
 }
 
-// Add counts the bytes that a file has so far, and how many of them were fetched.
+// Add counts a file that is partly here. there is how many of its bytes are present, and fetched how many of those were
+// downloaded.
 func (p *Partial) Add(there, fetched int64) { p.there, p.fetched = p.there+there, p.fetched+fetched }
 
 // AddJob counts and names a file that is fetched block by block.
@@ -77,7 +80,8 @@ func (p *Partial) AddBundle(dir string, b merkle.Bundle) {
 	}
 }
 
-// Offered notes a file that has been fetched since a time before its announcement.
+// Offered counts a file whose download began at since, from an offer that preceded its announcement. If it is still not
+// announced, it is added to the total.
 func (p *Partial) Offered(e *merkle.Entry, since time.Time, announced bool) {
 	if !announced {
 		p.offered = p.offered.Plus(Of(e))

@@ -10,10 +10,12 @@ import (
 	"resonate/internal/engine/transfer"
 )
 
+// This file chooses the few files in transit that the status lists by name.
+
 // maxNames is how many files on their way a status names.
 const maxNames = 5
 
-// Names are the files on their way that a status names: those that have begun, and then the largest.
+// Names lists up to maxNames files in transit. Those whose transfer has begun come first, and then the largest.
 type Names []control.Transfer
 
 func byInterest(a, b control.Transfer) int {

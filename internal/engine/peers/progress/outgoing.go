@@ -9,6 +9,8 @@ import (
 	"resonate/syncproto"
 )
 
+// This file counts the progress of uploads, and sends the totals to the peers. progress.go describes the whole.
+
 // Outgoing counts what goes to one peer. The zero value is ready.
 type Outgoing struct {
 	since       time.Time // zero: nothing is under way
@@ -25,11 +27,13 @@ type Outgoing struct {
 
 // The rest is counted again after a pause that grows with it, so that counting takes little of the loop's time.
 const (
+	// The files that are left are counted again after a pause that grows with their number, so that counting takes
+	// little of the loop's time.
 	leastPause   = 100 * time.Millisecond
 	pausePerFile = 40 * time.Microsecond
 )
 
-// stuckTime is how long a transfer is shown while nothing happens. Then the status says more.
+// stuckTime is how long a transfer is shown without any progress. After that the status shows the cause instead.
 const stuckTime = 30 * time.Second
 
 // Announce counts the files that are announced with a path.

@@ -1,7 +1,7 @@
-// Package progress counts long transfers, for the status. It belongs to the replica's loop.
+// Package progress counts long transfers, for the status. Its types belong to the replica's loop.
 //
-// A transfer lasts until the sender has nothing left to read or to send. The receiver is announced only a few thousand
-// files ahead, so the sender tells it the total. Directories are not counted.
+// A transfer lasts until the sender has nothing left to read or to send. The sender announces only a few thousand files
+// ahead, so it also tells the receiver the total. Directories are not counted.
 package progress
 
 import (
@@ -14,6 +14,8 @@ import (
 
 // Work of fewer files and bytes is over before a person could read about it, unless the line is slow.
 const (
+	// A transfer with at least this many files or bytes is shown in the status. A smaller one is over before a person
+	// could read about it, unless the line is slow.
 	LongFiles = 200
 	LongBytes = 32 << 20
 )

@@ -56,7 +56,7 @@ func TestShortWorkSendsNoTotal(t *testing.T) {
 }
 
 // Three large files take 2 s, and then 50,000 small ones arrive at 1,000 a second.
-func TestTimeLeftAfterLargeFiles(t *testing.T) {
+func TestTimeLeftFollowsTheRecentRateAfterLargeFiles(t *testing.T) {
 	var m meter
 	begun, total := time.Now(), Count{50003, 3<<30 + 50000}
 	for s := 2; s <= 22; s++ {

@@ -9,15 +9,18 @@ import (
 	"resonate/syncproto"
 )
 
-// This file answers the queries of writers (stored.go). A node that stores its whole tree adds the promise to store all
-// that it acknowledges, and withdraws that before the first acknowledgement of which it is not true.
+// This file answers the queries of writers (stored.go). A query may arrive before its version is applied, and is then
+// delayed.
+//
+// A node that stores its whole tree also promises to store all that it acknowledges, which saves the writers their
+// queries. It withdraws the promise before it sends the first acknowledgement for which that is not true.
 
 const (
-	awaitTime   = 10 * time.Second // after which a query is answered in any case
-	promiseRest = 10 * time.Second // after which a node that has lacked a file counts its files again
+	awaitTime    = 10 * time.Second // a query is answered after this long in any case
+	promiseDelay = 10 * time.Second // how long a node makes no promise after it has lacked a file
 )
 
-// responderState is the state of this file.
+// responderState is the part of a Tracker that answers writers.
 type responderState struct {
 	delayed   []*delayedQuery
 	promised  []*session.Peer
@@ -32,7 +35,7 @@ type delayedQuery struct {
 	fetching bool
 }
 
-// delay queues a query with Await.
+// delay queues a query that has Await set. If too many are queued, it answers at once.
 func (t *Tracker) delay(p *session.Peer, q *syncproto.CopyQuery) {
 	if len(t.delayed) >= maxAwaited*len(t.peers) {
 		t.sessions.Send(p, t.examine(q))
@@ -41,7 +44,8 @@ func (t *Tracker) delay(p *session.Peer, q *syncproto.CopyQuery) {
 	t.delayed = append(t.delayed, &delayedQuery{CopyQuery: *q, from: p, until: time.Now().Add(awaitTime)})
 }
 
-// SendDueAnswers sends the answers that are due. Each turn must call it before the acknowledgements are sent.
+// SendDueAnswers sends the answers that are due. Each turn must call it before the acknowledgements are sent, or a peer
+// could get an acknowledgement under a promise that no longer holds.
 func (t *Tracker) SendDueAnswers(now time.Time) {
 	if len(t.promised) > 0 && !t.mayPromise() {
 		t.withdrawPromise()
@@ -82,9 +86,10 @@ func (t *Tracker) mayPromise() bool {
 	return refused+held == 0 && t.catalog.Scanned() && !t.host.Selective() && !t.host.Verifying()
 }
 
-// promise reports whether this node stores its whole tree. If so, p is informed when that ends.
+// promise reports whether this node can promise p to store its whole tree. If so, p is told when the promise is
+// withdrawn.
 func (t *Tracker) promise(p *session.Peer, now time.Time) bool {
-	if !t.mayPromise() || now.Sub(t.lastLacks) < promiseRest {
+	if !t.mayPromise() || now.Sub(t.lastLacks) < promiseDelay {
 		return false
 	}
 	if len(t.promised) == 0 && t.catalog.FilesNotHeld() > 0 {
@@ -97,7 +102,8 @@ func (t *Tracker) promise(p *session.Peer, now time.Time) bool {
 	return true
 }
 
-// Applied is called before a peer's version of a path is acknowledged.
+// Applied withdraws the promise if this node does not store the version of a path. Call it before that version is
+// acknowledged.
 func (t *Tracker) Applied(path string) {
 	if len(t.promised) > 0 && t.Lack(path, t.tree.Get(path)) != syncproto.LackNone {
 		t.withdrawPromise()

@@ -13,13 +13,16 @@ import (
 	"resonate/syncproto"
 )
 
+// This file asks a node whether it stores all at and below a path, page by page, and matches the answers to the
+// queries. replication.go describes the whole.
+
 // A Verdict says whether a node stores the synced versions at and below a path.
 type Verdict struct {
 	Has   string // Yes, No or Unknown
 	Cause string
 
 	premature bool // the peer has answered an early inquiry before it knew the version
-	held      bool // and it does not apply the version until its user has acted: see Host.CannotApply
+	held      bool // it cannot apply the version until its user acts: see Host.CannotApply
 	declined  bool // it ignores the path, has not selected it, or cannot store such a name or link
 }
 
@@ -31,8 +34,8 @@ const (
 )
 
 const (
-	maxWait    = 2 * time.Second  // how long Check waits for each answer
-	silentRest = 10 * time.Second // how long it then leaves that peer out
+	maxWait     = 2 * time.Second  // how long Check waits for each answer
+	silentDelay = 10 * time.Second // how long Check then skips a peer that has not answered
 )
 
 var (
@@ -62,7 +65,7 @@ func (t *Tracker) CheckSelf(ctx context.Context, path string) Verdict {
 type inquiry struct {
 	peer   *session.Peer // nil: this node
 	path   string
-	urgent bool // a silent peer is given up
+	urgent bool // the inquiry times out if the peer is silent
 
 	// For a writer: see syncproto.CopyQuery.
 	await *merkle.Vector
@@ -70,7 +73,7 @@ type inquiry struct {
 	early bool // the peer has not acknowledged that version yet
 }
 
-// judge makes an inquiry. The loop must not call it.
+// judge asks the node of an inquiry for as many pages as it takes, and returns the verdict. The loop must not call it.
 func (t *Tracker) judge(ctx context.Context, in inquiry) Verdict {
 	if in.peer != nil && in.peer.IsStore {
 		return Verdict{Has: Unknown, Cause: errStore.Error()}
@@ -111,8 +114,9 @@ func (t *Tracker) firstThatCounts(top string, list []syncproto.MissingPath) *syn
 	return nil
 }
 
-// counts reports whether a question about top includes a path with the entry e. What this node ignores is not part of
-// its directories. Else no node would count as a copy after a shared rule has begun to ignore a synced file.
+// counts reports whether a question about top includes a path with the entry e. It excludes the paths below top that
+// this node ignores or has not selected. Otherwise no node would count as a copy of a directory once a shared rule
+// ignores a synced file in it.
 func (t *Tracker) counts(top, path string, e *merkle.Entry) bool {
 	return e.Live() && (path == top || !isExcluded(t.Lack(path, e)))
 }
@@ -147,7 +151,7 @@ func (t *Tracker) runExchange(ctx context.Context, in inquiry, exchange func(con
 	}
 	t.loop.Post(func() {
 		if t.connected(in.peer) {
-			t.silent[in.peer] = time.Now().Add(silentRest)
+			t.silent[in.peer] = time.Now().Add(silentDelay)
 		}
 	})
 	return errSilent
@@ -201,7 +205,7 @@ func (t *Tracker) answered(p *session.Peer, a *syncproto.CopyAnswer) {
 	}
 }
 
-// Closed ends the questions to a peer whose session has ended.
+// Closed forgets a peer whose session has ended, and fails the open questions to it.
 func (t *Tracker) Closed(p *session.Peer) {
 	delete(t.shortfalls.sent, p)
 	delete(t.shortfalls.received, p)

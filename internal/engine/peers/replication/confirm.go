@@ -16,15 +16,16 @@ import (
 
 // This file has the one rule for removing a copy from this disk: one of the Keepers must Prove that it stores the file.
 //
-// Two nodes never both remove a file on each other's word. A lazy node is no keeper. Any other node removes only what
-// it has unselected; it asks after saving that choice, and from then on denies its own copy (lackForPeers).
+// Two nodes must never both remove a file because each has confirmed its copy to the other. A lazy node cannot do that,
+// because it is no keeper. Any other node removes only what it has unselected. It asks after saving that choice, and
+// from then on denies its own copy (lackForPeers).
 
 // isKeeper reports whether a peer keeps the files that it stores.
 func (t *Tracker) isKeeper(p *session.Peer) bool {
 	return !t.sessions.LazyMembers()[p.ID] && !t.sessions.IsWitness(p.ID)
 }
 
-// Keepers returns the connected peers on whose word this node may remove a file, in the order of their IDs.
+// Keepers returns the connected peers whose proof allows this node to remove a file, in the order of their IDs.
 func (t *Tracker) Keepers() (list []*session.Peer) {
 	for _, id := range merkle.SortedNodes(t.peers) {
 		if p := t.peers[id]; t.isKeeper(p) {
@@ -70,8 +71,8 @@ func (a Answer) Explain(path string) string {
 }
 
 const (
-	proofTime  = time.Minute // for the files of one query
-	proofBytes = 64          // of each file
+	proofTime  = time.Minute // the timeout for the files of one query
+	proofBytes = 64          // how many bytes of each file are compared
 )
 
 var errScanning = errors.New("it is still scanning its folder")

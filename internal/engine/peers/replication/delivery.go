@@ -10,21 +10,22 @@ import (
 	"resonate/syncproto"
 )
 
-// This file tells the catalog which of this node's files are on another disk. That costs nothing while a peer promises
-// to store its whole tree (answer.go). Otherwise the peers are asked about each file, in the background.
+// This file tells the catalog which of this node's changes are stored on another machine. The others are undelivered.
+// That costs nothing while a peer promises to store its whole tree (answer.go). Otherwise a search in the background
+// asks the peers about each file.
 
-// deliveryShare is how many times as long as the work of a search the pause after it is.
+// After a search, the next one waits deliveryShare times as long as the search has worked.
 const deliveryShare = 20
 
 // The limits of the pause between searches, which doubles while the peers report nothing.
 const (
-	shortestDeliveryRest = shortfallInterval / 4
-	longestDeliveryRest  = 10 * time.Minute
+	shortestDeliveryDelay = shortfallInterval / 4
+	longestDeliveryDelay  = 10 * time.Minute
 )
 
-// delivery is the state of this file.
+// delivery is the state of the searches for undelivered files.
 type delivery struct {
-	asked    map[*session.Peer]peerState // at the start of the last search
+	asked    map[*session.Peer]peerState // the state of each peer when the last search began
 	running  bool
 	arriving bool      // the last search has found files that a peer is about to fetch
 	news     time.Time // when a peerState last changed
@@ -32,7 +33,8 @@ type delivery struct {
 	next     time.Time
 }
 
-// A peerState changes when a peer may store other files of this node than before.
+// A peerState has the facts about a peer that trigger a new search when they change, because the peer may then store
+// other files of this node.
 type peerState struct {
 	knows     merkle.Stamp
 	root      merkle.Hash // a conflict copy has an old stamp
@@ -44,7 +46,8 @@ func (s peerState) equal(o peerState) bool {
 	return s.knows == o.knows && s.root == o.root && s.shortfall.Equal(o.shortfall) && s.own.Equal(o.own)
 }
 
-// StoresTree reports whether a peer stores all that it acknowledges. The store cannot be asked, and counts.
+// StoresTree reports whether a peer is a keeper that has promised to store all that it acknowledges. The encrypted
+// store cannot be asked, and is assumed to.
 func (t *Tracker) StoresTree(p *session.Peer) bool {
 	r := t.receipts[p]
 	return t.isKeeper(p) && (p.IsStore || r != nil && r.complete)
@@ -88,7 +91,7 @@ func (t *Tracker) CountUndelivered(ctx context.Context, now time.Time) {
 	case now.Before(d.again):
 		t.loop.WakeIn(d.again.Sub(now))
 	default:
-		d.again = now.Add(min(max(now.Sub(d.news), firstRest), longestDeliveryRest))
+		d.again = now.Add(min(max(now.Sub(d.news), firstDelay), longestDeliveryDelay))
 		s := &soleSearch{Tracker: t, node: t.self, failed: make(map[*session.Peer]bool)}
 		s.begin()
 		d.running, d.asked = true, make(map[*session.Peer]peerState)
@@ -101,7 +104,7 @@ func (t *Tracker) CountUndelivered(ctx context.Context, now time.Time) {
 			case s.anyAnswers():
 				s.findLeftOut(ctx, last)
 			default: // as while a returning peer scans its folder
-				t.loop.Post(func() { d.next = time.Now().Add(shortestDeliveryRest) })
+				t.loop.Post(func() { d.next = time.Now().Add(shortestDeliveryDelay) })
 			}
 			t.loop.Post(func() { d.running = false })
 		})
@@ -124,8 +127,8 @@ func (s *soleSearch) anyAnswers() bool {
 	return slices.ContainsFunc(s.others, func(p *session.Peer) bool { return !s.failed[p] })
 }
 
-// findLeftOut tells the catalog which files of this node, up to last, no peer stores. A file that was on another disk
-// counts again only if all members that may keep it deny it.
+// findLeftOut tells the catalog which changes of this node, up to the stamp last, no peer stores. A file that was once
+// delivered becomes undelivered again only if all members that may have it deny that.
 func (s *soleSearch) findLeftOut(ctx context.Context, last merkle.Stamp) {
 	var left []File
 	var part merkle.Listing
@@ -166,7 +169,7 @@ func (s *soleSearch) findLeftOut(ctx context.Context, last merkle.Stamp) {
 		}
 		s.catalog.NoteStoredExcept(last, entries)
 		s.delivery.arriving = arriving
-		s.delivery.next = time.Now().Add(max(shortestDeliveryRest, deliveryShare*work))
+		s.delivery.next = time.Now().Add(max(shortestDeliveryDelay, deliveryShare*work))
 	})
 }
 
@@ -177,7 +180,8 @@ func (s *soleSearch) mayBeOnlyHere(path string, e *merkle.Entry) bool {
 	return s.isCandidate(path, e) && !s.unaskedMayKeep()
 }
 
-// unaskedMayKeep reports whether a member has given no answer that may have confirmed a copy earlier.
+// unaskedMayKeep reports whether a member that may have confirmed a copy earlier is disconnected, or has failed to
+// answer.
 func (s *soleSearch) unaskedMayKeep() bool {
 	if slices.ContainsFunc(s.others, func(p *session.Peer) bool { return s.failed[p] }) {
 		return true

@@ -11,6 +11,10 @@ import (
 	"resonate/syncproto"
 )
 
+// Equal trees do not show that a peer has the files. So each node reports its shortfall to its peers whenever that
+// changes: how many files it refuses, holds or leaves out, what blocks it, and which files are open. This file sends
+// those reports, and shows the received ones in the status.
+
 // shortfallInterval is the shortest time between two reports of the shortfall.
 const shortfallInterval = time.Second
 
@@ -19,7 +23,7 @@ type shortfalls struct {
 	sent, received map[*session.Peer]syncproto.Shortfall
 	next           time.Time // when the next report may be sent
 
-	notStored uint32    // the last count
+	notStored uint32    // the last result of leftOut
 	recount   time.Time // when the files may be counted again
 
 	blocked   string // the last results of review
@@ -77,8 +81,8 @@ func isUrgent(sent, own syncproto.Shortfall) bool {
 		own.NearlyFull && !sent.NearlyFull
 }
 
-// review finds what blocks the sync and where, and which places of the peers are left out here. Among many problems
-// that takes long, and is done less often.
+// review finds what blocks the sync and at which paths, and which of the paths that the peers have reported are left
+// out here (excluded.go). If that takes long, as with many problems, it runs only once in shortfallInterval.
 func (t *Tracker) review(blockedAt func(string) error) {
 	const quick = 200 * time.Microsecond
 	s, begun := &t.shortfalls, time.Now()

@@ -11,11 +11,12 @@ import (
 	"resonate/syncproto"
 )
 
-// What a node leaves out never blocks it. A node's shortfall says where its held changes and problems are, and a peer
-// answers with those of the places that it leaves out. Neither learns the other's patterns.
+// A peer's held change or problem must not keep this node from being in sync, if this node ignores the path or has not
+// selected it. So a shortfall (divergence.go) lists places, the paths at or below which the held changes and problems
+// are. The other node replies with the places that it leaves out. Neither learns the other's ignore patterns.
 
-// placesOf returns paths that have all of the given ones at or below them. They are as deep as fits a shortfall, or
-// nil.
+// placesOf shortens paths to their ancestors until the list fits into a shortfall, and drops those below another. It
+// returns nil if that is impossible. It modifies paths.
 func placesOf(paths []string) []string {
 	if slices.ContainsFunc(paths, func(path string) bool { return safefs.Valid(path) != nil }) { // not a problem of one path
 		return nil

@@ -9,9 +9,10 @@ import (
 	"resonate/syncproto"
 )
 
-// A lazy node downloads a file for a peer that asks for it, so that peer keeps asking (withheld.go). Once the lazy node
-// has nobody left to get the file from, it answers that the file is missing, and the peer is quiet. When there may be a
-// source again, it announces the file without its content, which makes the peer ask again.
+// A lazy node downloads a file on behalf of a peer that asks for it, so that peer keeps asking (withheld.go). This file
+// ends that polling when it is useless. Once the lazy node has no source left, it answers that the file is missing, and
+// the peer stops. When there may be a source again, the lazy node announces the file without its content, which makes
+// the peer ask again.
 
 // An attempt is a download that has failed.
 type attempt struct {

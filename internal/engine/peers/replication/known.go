@@ -14,8 +14,8 @@ import (
 	"resonate/pkg/appfiles"
 )
 
-// This file tells from the state of the sessions which peers know a version: their trees have it. Asking also sends a
-// peer the announcements that were held back, so a caller that waits gets its answer soon.
+// This file works out from the state of the sessions, without a query, which peers know a version: their trees have it.
+// A call may also send a peer the announcements that were held back, so that a waiting caller gets its answer soon.
 
 // Has reports whether a peer has all that is synced at and below a path. For the whole folder, "", it is enough that
 // the peer has acknowledged all announcements at some time after since.
@@ -31,8 +31,9 @@ func (t *Tracker) Has(p *session.Peer, path string, since time.Time) bool {
 	return !t.sessions.HasUnsentAt(p, folder.Below(path))
 }
 
-// HasChanges is Has for a user's wait. It leaves out the checkpoint of a database that was only read, while that waits
-// for the writer's program on either side. The trees differ until then, but both sides have the same commits.
+// HasChanges is Has for "resonate wait". It makes an exception for a database that was only read, whose checkpoint
+// waits on either side because a program has the database open. The trees differ until it closes, but both sides have
+// the same commits.
 func (t *Tracker) HasChanges(p *session.Peer, path string, since time.Time) bool {
 	if t.Has(p, path, since) {
 		return true

@@ -12,6 +12,9 @@ import (
 	"resonate/syncproto"
 )
 
+// This file finds the files whose only known copy is on one node, so that a command can warn before that node is
+// removed. replication.go describes the whole.
+
 // LastCopies sums up the synced files and symbolic links whose last known copy is on one node.
 type LastCopies struct {
 	Files   int
@@ -22,7 +25,8 @@ type LastCopies struct {
 	Presumed bool                // the node itself could not be asked
 }
 
-// place adds a file to Places.
+// place counts a file in the group of its top-level name in Places. The path of a group is the deepest one that
+// contains all its files.
 func (s *LastCopies) place(path string) {
 	top, _, _ := strings.Cut(path, "/")
 	inTop := folder.Below(top)
@@ -42,11 +46,12 @@ func (s *LastCopies) place(path string) {
 
 const (
 	maxSolePaths = 100
-	soleTimeout  = 5 * time.Second // for each answer
+	soleTimeout  = 5 * time.Second // the timeout for each answer
 )
 
-// OnlyAt lists what no member but node is known to store. node may be this one. If it is another, and cannot be asked,
-// it is taken to store all that the others lack. Changes that are not sent are not included. The loop must not call it.
+// OnlyAt sums up the files that no member but node is known to store. node may be this one. If it is another, and
+// cannot be asked, it is assumed to store all that the others lack. Unpublished changes are not included. The loop must
+// not call it.
 func (t *Tracker) OnlyAt(ctx context.Context, node merkle.NodeID) (LastCopies, error) {
 	s := &soleSearch{Tracker: t, node: node, failed: make(map[*session.Peer]bool)}
 	err := t.loop.Do(ctx, s.begin)
@@ -74,7 +79,7 @@ func (t *Tracker) OnlyAt(ctx context.Context, node merkle.NodeID) (LastCopies, e
 	return s.LastCopies, ctx.Err()
 }
 
-// A soleSearch is one call of OnlyAt.
+// A soleSearch asks the peers which files only one node stores, for OnlyAt or CountUndelivered.
 type soleSearch struct {
 	*Tracker
 	LastCopies
@@ -85,7 +90,7 @@ type soleSearch struct {
 	failed  map[*session.Peer]bool
 }
 
-// begin sorts the members.
+// begin finds the sessions to ask, and lists the members that are not connected.
 func (s *soleSearch) begin() {
 	members := s.sessions.SeenByMembers()
 	for _, id := range merkle.SortedNodes(members) {
@@ -133,7 +138,7 @@ func (s *soleSearch) add(ctx context.Context, files []File) {
 	}
 }
 
-// without returns files without those for which the answer of p, which may be nil, matches.
+// without asks p about files, and returns those for whose answer match is false. If p is nil or fails, it returns all.
 func (s *soleSearch) without(ctx context.Context, p *session.Peer, files []File, match func(Answer) bool) (left []File) {
 	if p == nil || s.failed[p] || len(files) == 0 {
 		return files

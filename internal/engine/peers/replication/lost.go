@@ -8,8 +8,9 @@ import (
 	"resonate/merkle"
 )
 
-// This file lists the versions whose content a node cannot get, and those of them that its user has given up. The
-// list is stored, because a folder that is synced by passes has no peers while the user decides.
+// This file lists the versions whose content a node cannot get, and those of them that its user has given up with
+// "resonate lost accept". The list is stored, because a folder that is synced by passes has no peers while the user
+// decides.
 
 // A LostState says what is known of a version's content. The words are part of the file's format.
 type LostState string
@@ -27,7 +28,7 @@ type LostVersion struct {
 	Path  string
 	Size  int64
 	State LostState
-	hash  string // of its entry
+	hash  string // the hash of its entry
 }
 
 // A LostList belongs to the replica's loop.

@@ -13,6 +13,9 @@ import (
 	"resonate/syncproto"
 )
 
+// This file lists, for reports to the user, what this node does not store, and which changes of its peers a send-only
+// node has not applied.
+
 // A MissingSummary sums up what this node does not store.
 type MissingSummary struct {
 	Ignored, NotDownloaded int      // files and symbolic links
@@ -20,7 +23,7 @@ type MissingSummary struct {
 	Refused                []string // the topmost paths that this disk cannot store
 }
 
-// Census applies Lack to the whole tree. The loop must not call it.
+// Census sums up what this node lacks of the whole tree. The loop must not call it.
 func (t *Tracker) Census(ctx context.Context) (sum MissingSummary, err error) {
 	refused := func(why syncproto.MissingReason) bool { return why == syncproto.LackName || why == syncproto.LackLink }
 	count := func(path string, e *merkle.Entry) {
@@ -82,7 +85,7 @@ func (t *Tracker) Untaken(ctx context.Context, p *session.Peer) (list []Unapplie
 	return list, more, nil
 }
 
-// queriedAtOnce paths fit one message, however long they are.
+// queriedAtOnce is how many paths always fit one message, however long they are.
 const queriedAtOnce = syncproto.MaxFrame/syncproto.MaxPath - 1
 
 // entries asks a peer what it has at some paths. It returns nil for the store.
@@ -97,7 +100,8 @@ func (t *Tracker) entries(ctx context.Context, p *session.Peer, paths []string) 
 	return a.Entries, nil
 }
 
-// differing returns those paths at which this node does not have what a peer has described, or that it has not.
+// differing returns the paths at which this node differs from theirs, a peer's answers. A path without an answer counts
+// as differing.
 func (t *Tracker) differing(paths []string, theirs []syncproto.Queried) (list []UnappliedChange) {
 	for i, path := range paths {
 		switch mine := t.describe(path); {

@@ -7,10 +7,12 @@ import (
 	"resonate/internal/engine/peers/session"
 )
 
-// The pause before a node that lacks something is asked again begins with firstRest, and doubles up to lastRest.
+// This file repeats the question of ask.go with a back-off, for a command that waits until nodes store a path.
+
+// The pause before a node that lacks something is asked again begins with firstDelay, and doubles up to lastDelay.
 const (
-	firstRest = 50 * time.Millisecond
-	lastRest  = 2 * time.Second
+	firstDelay = 50 * time.Millisecond
+	lastDelay  = 2 * time.Second
 )
 
 // A Poll asks nodes about one path until they store it. It belongs to the loop.
@@ -22,7 +24,7 @@ type Poll struct {
 }
 
 type polled struct {
-	lacks  string // why it does not count; "": it does
+	lacks  string // why the node does not count as a copy; empty if it does
 	asking bool
 	rest   time.Duration
 	next   time.Time // when it may be asked again
@@ -53,11 +55,11 @@ func (o *Poll) Lacks(p *session.Peer) string {
 	return n.lacks
 }
 
-// take notes a verdict.
+// take records a verdict, and schedules the next question.
 func (n *polled) take(v Verdict) {
 	if n.lacks = v.Cause; v.Has == Yes {
 		n.lacks = ""
 	}
-	n.rest = min(max(2*n.rest, firstRest), lastRest)
+	n.rest = min(max(2*n.rest, firstDelay), lastDelay)
 	n.asking, n.next = false, time.Now().Add(n.rest)
 }

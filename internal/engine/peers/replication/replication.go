@@ -1,4 +1,5 @@
-// Package replication tracks which nodes store the synced version of a path.
+// Package replication tracks which nodes store the synced version of a path. A writer waits for that before fsync
+// returns, and a node needs it before it frees its own copy.
 //
 // A tree also has the paths that its node ignores, has not selected, cannot store or has not downloaded. So there are
 // three degrees of evidence:
@@ -6,10 +7,11 @@
 //   - A peer knows a version if its tree has it. Acknowledgements and roots show that (known.go).
 //   - It stores the version if it says so. Each node decides that for itself by one rule, Lack. Writers wait for this
 //     (stored.go, answer.go), and so do commands (ask.go, poll.go, lastcopy.go).
-//   - It has proved that if it has also sent some bytes of the file. A node needs this, of one of its Keepers, before
-//     it removes its own copy (confirm.go).
+//   - It has proved that if it has also sent some bytes of the file. A node needs this proof from a keeper, a peer that
+//     is neither lazy nor a witness, before it removes its own copy (confirm.go).
 //
-// divergence.go reports lasting differences unasked. withheld.go finds out who serves a file, and who refuses to.
+// Each node also sends its peers a shortfall, a report of what it does not store or cannot apply (divergence.go).
+// withheld.go finds out who serves a file, and who refuses to.
 package replication
 
 import (
@@ -56,7 +58,8 @@ type Host interface {
 	Download(path string)
 }
 
-// A Tracker belongs to a replica's loop, except where a method says otherwise.
+// A Tracker asks the peers of one replica about their copies, and answers them. It belongs to the replica's loop,
+// except where a method says otherwise.
 type Tracker struct {
 	Locks *lockservice.Service // knows the voters; the methods about a majority need it
 
@@ -75,7 +78,7 @@ type Tracker struct {
 	silent  map[*session.Peer]time.Time // until when a peer that did not answer in time is not asked by Check
 
 	receipts map[*session.Peer]*receipts
-	dropped  time.Time // when the old ones were last dropped
+	dropped  time.Time // when old receipts were last dropped
 
 	responderState
 	wantedFiles
@@ -83,7 +86,7 @@ type Tracker struct {
 	delivery   delivery
 
 	notStored int       // the last result of NotStored
-	recount   time.Time // when that expires
+	recount   time.Time // when notStored has to be counted again
 }
 
 // New returns the Tracker of a replica.
@@ -131,7 +134,8 @@ func (t *Tracker) isOrphan(path string) bool {
 	return dir != "" && t.catalog.CurrentDisk(dir).Kind != merkle.Dir && !t.tree.Get(dir).Live()
 }
 
-// lackForPeers is Lack as this node reports it. Nobody may count on a copy that is about to be freed.
+// lackForPeers is Lack as this node reports it to peers. It also denies a copy that is here but no longer selected,
+// because nobody may rely on a copy that is about to be freed.
 func (t *Tracker) lackForPeers(path string, e *merkle.Entry) syncproto.MissingReason {
 	why := t.Lack(path, e)
 	if why == syncproto.LackNone && e.Live() && t.catalog.Unselected(path, e.IsDir()) {
@@ -169,7 +173,8 @@ func explain(l syncproto.MissingPath) string {
 // pageSize is how many paths are examined in one turn of the loop.
 const pageSize = 4096
 
-// examine answers a query about this node.
+// examine answers a query about what this node stores, for at most pageSize paths. It lists only the topmost of the
+// lacking paths.
 func (t *Tracker) examine(q *syncproto.CopyQuery) *syncproto.CopyAnswer {
 	a := &syncproto.CopyAnswer{ID: q.ID, Scanning: !t.catalog.Scanned()}
 	covered := folder.Below()
@@ -247,7 +252,8 @@ func (t *Tracker) describe(path string) (q syncproto.Queried) {
 }
 
 // NotStored counts the synced files that this node ignores, cannot store or has not downloaded. In a large folder
-// counting takes a while, so the result may be a few seconds old. During long work it takes far longer, and is put off.
+// counting takes a while, so the result may be a few seconds old. While working is true it would take far longer, so a
+// large folder then gets the last result.
 func (t *Tracker) NotStored(working bool) int {
 	if working && t.catalog.RecordCount() > pageSize {
 		return t.notStored

@@ -75,7 +75,7 @@ func TestPeerThatHasAskedAllHasWhatIsNotQueued(t *testing.T) {
 	want("during a join", "f", false)
 }
 
-func TestLacking(t *testing.T) {
+func TestLackingNamesThePeersThatAreBehind(t *testing.T) {
 	f, since := fixture.New(t), time.Now()
 	f.Sync("f", "content")
 	sessions := fakepeer.Sessions(t, f)
@@ -107,7 +107,7 @@ func TestLacking(t *testing.T) {
 	want("all that accept changes", false, "")
 }
 
-func TestNoSearchWithoutAnAnswer(t *testing.T) {
+func TestSearchIsPostponedIfNoPeerAnswers(t *testing.T) {
 	f := fixture.New(t)
 	e := f.Sync("f", "content")
 	sessions := fakepeer.Sessions(t, f)

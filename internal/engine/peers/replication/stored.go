@@ -14,15 +14,16 @@ import (
 	"resonate/syncproto"
 )
 
-// This file tells a writer who stores its file. Its methods never wait: they ask what is not known yet, and the caller
-// tries again in a later turn. A question travels with the announcement, and its answer with the acknowledgement. A
-// peer that has promised to store everything is not asked at all (answer.go).
+// This file tells a writer, such as a program that calls fsync in the mount, which nodes store its file. Its methods
+// never block: they send the queries that are needed, and the caller tries again in a later turn. A query travels with
+// the announcement, and its answer with the acknowledgement. A peer that has promised to store everything is not asked
+// at all (answer.go).
 
 // A Need says what a writer waits for.
 type Need struct {
 	Path string
-	// Since is when it began to wait. Answers from well before do not count, and a peer that lacks the file is asked
-	// again. If Since is zero, any answer about the synced version stands.
+	// Since is when the writer began to wait. Much older answers are not used, and a peer that lacks the file is asked
+	// again. If Since is zero, any answer about the synced version is accepted.
 	Since time.Time
 	To    Recipients // may be nil
 	// NameOnly is set if no content is at stake, so that it is enough to know the version.
@@ -30,8 +31,8 @@ type Need struct {
 }
 
 const (
-	receiptGrace = time.Second // by which an answer may precede Need.Since
-	receiptTime  = time.Minute // after which a receipt that nobody has looked at is dropped
+	receiptGrace = time.Second // an answer may be this much older than Need.Since
+	receiptTime  = time.Minute // a receipt that is unused for this long is dropped
 	maxAwaited   = 256         // unanswered queries with Await, in each direction of a session
 )
 
@@ -39,8 +40,8 @@ const (
 type receipt struct {
 	polled
 	version        merkle.Hash
-	premature      bool      // it has answered before it knew the version
-	held           bool      // because it cannot apply it
+	premature      bool      // the peer has answered before it knew the version
+	held           bool      // the peer cannot apply the version: see Verdict
 	declined       bool      // see Verdict
 	answered, used time.Time // zero: never
 }
@@ -50,7 +51,7 @@ func (r *receipt) isFor(n Need) bool {
 	return !r.answered.IsZero() && n.Since.Sub(r.answered) <= receiptGrace
 }
 
-// receipts are those of one session.
+// receipts has the answers of one peer, by path.
 type receipts struct {
 	byPath   map[string]*receipt
 	asking   int
@@ -86,7 +87,8 @@ func (t *Tracker) Takers(n Need, now time.Time) []*session.Peer {
 	return slices.DeleteFunc(t.Present(now), func(p *session.Peer) bool { return t.refuses(p, n) })
 }
 
-// MajorityRefuses reports whether so many voters refuse or decline that version that the others are no majority.
+// MajorityRefuses reports whether so many voters refuse or decline the synced version of n.Path that the others are no
+// majority.
 func (t *Tracker) MajorityRefuses(n Need) bool {
 	voters, all := t.Locks.Voters()
 	others := all
@@ -131,8 +133,8 @@ func (t *Tracker) Delay(n Need) string {
 	return cmp.Or(strings.Join(causes, "; "), "no peer answers")
 }
 
-// StoredOrFetched reports whether a keeper or a certain lazy node stores the synced version of a path. If no keeper
-// will, it asks that node to download the file.
+// StoredOrFetched reports whether a keeper, or the node lazy, stores the synced version of a path. If no keeper will,
+// it asks the node lazy to download the file.
 func (t *Tracker) StoredOrFetched(n Need, lazy merkle.NodeID) bool {
 	if is, may := t.Stored(n); is || may {
 		return is
@@ -141,8 +143,8 @@ func (t *Tracker) StoredOrFetched(n Need, lazy merkle.NodeID) bool {
 	return p != nil && t.copyStateOf(p, n) == stored
 }
 
-// MajorityStores reports whether a majority of the voters stores the synced version of a path. If there can be none
-// without lazy voters, it asks as many of those to download the file.
+// MajorityStores reports whether a majority of the voters stores the synced version of a path. If a majority needs lazy
+// voters, it asks just enough of them to download the file.
 func (t *Tracker) MajorityStores(n Need) bool {
 	voters, all := t.Locks.Voters()
 	have, expected, now := 0, 0, time.Now()

@@ -9,8 +9,8 @@ import (
 	"resonate/syncproto"
 )
 
-// A user who has made a change asks on that machine why it has not arrived. So a node reports the waits of its peers'
-// versions as a part of its shortfall.
+// A user who has made a change asks on that same machine why it has not arrived elsewhere. So this file reports what
+// the incoming versions wait for to the peers, as a part of the shortfall (divergence.go).
 
 // ownWaits has the waits that this node reports.
 type ownWaits struct {
@@ -18,8 +18,8 @@ type ownWaits struct {
 	next time.Time // when they may be listed again
 }
 
-// UpdateWaits lists the waits of incoming versions again, if there are such versions and that is due. list also returns
-// whether more waits may follow without any event. Call it in each turn, before Report.
+// UpdateWaits refreshes the reported waits at most once in shortfallInterval. receives says whether there are incoming
+// versions. list returns their waits, and whether more may begin without an event. Call it in each turn, before Report.
 func (t *Tracker) UpdateWaits(now time.Time, receives bool, list func(time.Time) ([]syncproto.Wait, bool)) {
 	switch w := &t.waits; {
 	case !receives:

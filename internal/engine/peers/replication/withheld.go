@@ -10,19 +10,19 @@ import (
 	"resonate/syncproto"
 )
 
-// A node that cannot get a content asks its peers about it. If one withholds it and none serves it, the node stops
-// waiting (catalog/withheld.go). Either way it need not poll: each peer remembers the question for the rest of the
-// session, and announces the file when it can serve it.
+// A node that cannot get a content asks its peers about it. If one withholds the file, because it ignores it, and none
+// serves it, the node stops waiting (catalog/withheld.go). In neither case does it have to poll: each peer remembers
+// the question for the rest of the session, and announces the file when it can serve it.
 
 // wantedFiles is the state of the answering side.
 type wantedFiles struct {
 	wanted   map[*session.Peer]map[string]bool // the synced or incoming files that each peer has asked for in vain
-	changed  []string                          // those whose records have changed
+	changed  []string                          // the wanted files whose records have changed
 	newRules bool
 	attempts map[string]attempt // by path: see forward.go
 
-	replaced   map[string]bool // those that a local change has replaced. It may be undone without a new record
-	nextReview time.Time       // of these
+	replaced   map[string]bool // the wanted files that an unsent local change has replaced
+	nextReview time.Time       // when reviewReplaced next checks replaced
 }
 
 // answerWanted answers an EntryQuery with Wanted.
@@ -64,7 +64,8 @@ func (w *wantedFiles) RecordChanged(path string) {
 // RulesChanged is RecordChanged for all paths.
 func (w *wantedFiles) RulesChanged() { w.newRules = true }
 
-// reviewReplaced notes which of the replaced files are so no longer. It takes at most a hundredth of the time.
+// reviewReplaced finds the wanted files whose local change has been undone. It has to poll, because an undo need not
+// change the record. It takes at most a hundredth of the loop's time.
 func (t *Tracker) reviewReplaced(now time.Time) {
 	if len(t.replaced) == 0 || now.Before(t.nextReview) {
 		return

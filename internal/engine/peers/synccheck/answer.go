@@ -9,9 +9,11 @@ import (
 	"resonate/syncproto"
 )
 
+// This file answers a peer that asks whether it has all of this node's changes. synccheck.go describes the whole.
+
 const (
 	answerTime   = 2 * time.Second // how long this node works on a question: the asker may have given up
-	maxAnswering = 64              // questions of one peer that are in work at a time
+	maxAnswering = 64              // the most questions of one peer that are handled at a time
 )
 
 var errBusy = errors.New("it is answering too many other waits")

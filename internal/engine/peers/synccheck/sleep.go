@@ -6,6 +6,9 @@ import (
 	"resonate/internal/engine/peers/session"
 )
 
+// This file detects that the machine has slept, after which its sessions may be dead without showing it. synccheck.go
+// describes the whole.
+
 // sleepGap is the time between two calls of DetectSleep that counts as a sleep. An idle loop takes a turn every four
 // seconds. A stalled process or a clock that is set forward looks the same, and costs one question to each peer.
 const sleepGap = 6 * time.Second

@@ -1,8 +1,9 @@
-// Package synccheck makes "in sync" an answer of the peers instead of a memory of them.
+// Package synccheck asks the peers whether this node is in sync, instead of relying on what they have last sent.
 //
 // A session can look alive for half a minute after its network has gone, and equal trees say nothing of changes that a
-// peer has not published. So a wait asks each peer, which confirms once this node has all its changes (answer.go).
-// After a sleep, a peer counts as unchecked until it has answered (sleep.go). Nothing is sent at other times.
+// peer has not published. So "resonate wait" asks each peer, which confirms once this node has all its changes
+// (answer.go). After the machine has slept, a peer counts as unchecked until it has answered (sleep.go). Nothing is
+// sent at other times.
 //
 // The question is a barrier, which all releases answer when they have announced what is in their tree.
 package synccheck
@@ -20,8 +21,8 @@ import (
 )
 
 const (
-	retryPause = 250 * time.Millisecond // until a peer that could not confirm is asked again
-	repeatTime = 10 * time.Second       // until an unanswered question is repeated: an overloaded peer drops it
+	retryPause = 250 * time.Millisecond // the delay before a peer that could not confirm is asked again
+	repeatTime = 10 * time.Second       // an unanswered question is then repeated: an overloaded peer drops it
 )
 
 // A Host is what a Caller needs of its replica. The loop calls all methods except AwaitTaken.
@@ -42,10 +43,10 @@ type Caller struct {
 	host     Host
 
 	open      map[uint64]*question  // this node's, by ID
-	answering map[*session.Peer]int // how many questions of a peer are in work
+	answering map[*session.Peer]int // how many questions of each peer are being handled
 
 	awake, woke time.Time // when the loop last ran; when it last did so after a sleep
-	afterSleep  *Call     // nil: all have answered
+	afterSleep  *Call     // asks the peers after a sleep; nil once all have answered
 }
 
 // New returns the Caller of a replica.
@@ -56,7 +57,7 @@ func New(l *loop.Loop, sessions *session.Manager, host Host) *Caller {
 	}
 }
 
-// A Call asks each peer one question, until it is confirmed. A new session with a node is asked again.
+// A Call asks each peer one question, and repeats it until that peer confirms. If a peer reconnects, it is asked again.
 type Call struct {
 	caller    *Caller
 	ask       syncproto.Barrier

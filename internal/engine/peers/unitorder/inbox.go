@@ -1,10 +1,16 @@
-// Package unitorder lets the changes of a repository or database enter the tree in the order of appfiles.Rank: data
-// first, then what points to it, then deletions. An Outbox does that for local changes, and an Inbox for peers'
-// versions. So each tree has a usable state of the unit, whenever a peer or a store takes it.
+// Package unitorder keeps git repositories and databases usable while their files are synced one by one. A ref that
+// arrives before its objects, or a database without its journal, is corrupt if the sender goes away.
 //
-// Announcements come in any order. So a version first needs a proof: its peer's answer to a barrier, which follows the
-// announcements of all that the peer had. It then waits for the lower ranks that came before the answer. Later ones do
-// not delay it, so a busy unit makes progress. If one of those is dropped, the proof is void.
+// So the changes of such a unit enter the tree in the order of appfiles.Rank: data first, then what points to it, then
+// deletions. An Outbox orders the local changes, and an Inbox the peers' versions. Each tree then has a usable state of
+// the unit, whenever a peer or a store copies it.
+//
+// Announcements come in any order. So an incoming version that may depend on others passes through these states:
+//
+//  1. Unproven. Versions that it needs may not be announced yet. The Inbox sends its peer a barrier (proof.go).
+//  2. Proven. The peer has answered, so all that the peer had is announced. The version waits for the lower ranks that
+//     came before the answer. Later ones do not delay it, so a busy unit makes progress.
+//  3. If a version that it waits for is dropped, it is unproven again. Otherwise it is resumed, applied and removed.
 //
 // An old journal would also damage a new database. So a database waits until its journals can follow at once.
 //
@@ -22,19 +28,20 @@ import (
 type Version interface {
 	// Path returns its path.
 	Path() string
-	// Resume has its next step decided again.
+	// Resume makes the replica decide the version's next step again.
 	Resume()
 	// AwaitsContent reports whether its content is still to come, and no local change is in its way.
 	AwaitsContent() bool
 	// IsStuck reports whether it has long waited for a program, here or on a peer.
 	IsStuck() bool
-	// Obstacle returns the item that it waits for, for another reason than the order of its unit; or nil.
+	// Obstacle returns an item that the version waits for because of something other than the order of its unit, or
+	// nil.
 	Obstacle() *Item
 }
 
 // A Question asks peers to answer when they have announced all that they have of a unit.
 type Question interface {
-	// Add includes a peer that has announced v. It returns false if none responds.
+	// Add includes in the question a peer that has announced v. It returns false if no such peer is responsive.
 	Add(v Version) bool
 	// Poll sends what is due. It reports whether the question has ended, and whether all peers have answered.
 	Poll() (ended, answered bool)
@@ -55,7 +62,8 @@ func NewInbox(ask func(appfiles.Unit) Question) *Inbox {
 	return &Inbox{ask: ask, units: make(map[appfiles.Unit]*arrivals)}
 }
 
-// A sequence counts the events of one unit. Zero is before all of them.
+// A sequence is a logical time within one unit. It advances with each arrival and each answer, and zero is before all
+// of them.
 type sequence uint64
 
 // arrivals are the incoming versions of one unit.
@@ -69,7 +77,7 @@ type arrivals struct {
 	parked   map[waitGroup]map[*Item]bool // the proven items that wait
 
 	question Question                         // nil: none is open
-	asking   [appfiles.DeleteData + 1][]*Item // that it is to prove
+	asking   [appfiles.DeleteData + 1][]*Item // the items that the open question is to prove
 }
 
 // A waitGroup is shared by items that wait for the same others.
@@ -78,16 +86,16 @@ type waitGroup struct {
 	proof sequence // when the answer came
 }
 
-// An Item is the place of a version in an Inbox. A nil Item is that of a version which needs no order.
+// An Item is the entry of one version in an Inbox. A nil Item stands for a version that needs no ordering.
 type Item struct {
 	waitGroup
 	version     Version
 	of          *arrivals
 	element     *list.Element // nil: it was removed
-	came        sequence      // or the version that it has replaced
-	ready       bool          // it has once lacked nothing but its turn
+	came        sequence      // when it arrived, or when the version that it has replaced did
+	ready       bool          // Park was called: the version has needed nothing but its turn
 	invalidated bool          // something that it may need was dropped
-	exempt      bool          // a lower rank waits for it
+	exempt      bool          // it may go first, because a lower rank waits for it: see breakCycles
 }
 
 // Has reports whether versions of u are on their way in.
@@ -122,7 +130,7 @@ func (it *Item) Remove(applied bool) {
 	}
 	a, path := it.of, it.version.Path()
 	if !applied {
-		it.bequeath()
+		it.handOver()
 	}
 	a.byRank[it.rank].Remove(it.element)
 	it.element = nil
@@ -136,8 +144,9 @@ func (it *Item) Remove(applied bool) {
 	a.resumeDue()
 }
 
-// bequeath makes those that wait for a dropped item wait for its successor, or else for a new proof.
-func (it *Item) bequeath() {
+// handOver is called when the item is dropped without being applied. The items that wait for it then wait for the next
+// version of its path. If there is no suitable one, they lose their proofs.
+func (it *Item) handOver() {
 	a, later := it.of, it.successor()
 	switch {
 	case a.Kind == appfiles.SQLite && later != nil && later.proof == it.proof:
@@ -195,7 +204,7 @@ func (it *Item) Awaited() Version {
 	return nil
 }
 
-// before returns an item that a turn waits for, or nil.
+// before returns an item that the items of the group t have to wait for, or nil.
 func (a *arrivals) before(t waitGroup) *Item {
 	for rank := appfiles.WriteData; rank < t.rank; rank++ {
 		if oldest := a.byRank[rank].Front(); oldest != nil && oldest.Value.(*Item).came < t.proof {
@@ -212,8 +221,8 @@ func (a *arrivals) before(t waitGroup) *Item {
 	return nil
 }
 
-// Stays reports whether the version should be applied although a later one has come. That one would wait again, and in
-// a busy unit so would each after it.
+// Stays reports whether the version should be applied although a later one of its path has arrived. The later one would
+// have to wait again, so in a busy unit none would ever be applied.
 func (it *Item) Stays() bool {
 	switch {
 	case it == nil:
@@ -225,7 +234,7 @@ func (it *Item) Stays() bool {
 	return it.rank == appfiles.WritePointer && it.ready && !it.invalidated
 }
 
-// Park notes that the version lacks nothing but its turn. It is resumed when that has come.
+// Park records that the version waits only for its turn in the unit's order. It is resumed when that turn has come.
 func (it *Item) Park() {
 	it.ready = true
 	if !it.Proven() {
@@ -250,8 +259,8 @@ func (a *arrivals) resumeDue() {
 	}
 }
 
-// breakCycles lets a version go ahead if it is in the way of one that it waits for. For example, the branch a/b has to
-// be deleted before the branch a can be written.
+// breakCycles resolves deadlocks: it lets a version go first if it blocks one that it waits for. For example, the
+// branch a/b has to be deleted before the branch a can be written.
 func (a *arrivals) breakCycles() {
 	for t := range a.parked {
 		first := a.before(t)
@@ -266,8 +275,8 @@ func (a *arrivals) breakCycles() {
 	}
 }
 
-// awaitsNextSet reports whether versions of a database came after its proof, while a proven one is stuck or waits for
-// them. They would get no proof before that one is applied, so all need a new one.
+// awaitsNextSet reports whether a database has unproven versions, while a proven one is stuck or waits for them. A
+// database gets one proof at a time, so that would be a deadlock, and all its versions need a new proof together.
 func (a *arrivals) awaitsNextSet() bool {
 	if a.Kind != appfiles.SQLite || len(a.unproven) == 0 {
 		return false

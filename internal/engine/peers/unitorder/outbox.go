@@ -8,15 +8,21 @@ import (
 	"resonate/pkg/appfiles"
 )
 
+// This file orders the local changes of repositories and databases before they are published. inbox.go describes the
+// whole.
+//
+// A change in a repository first waits for a census: a list of the unpublished files, made once all earlier changes are
+// known. It then waits for the files of lower ranks on that list. Later writes do not delay it.
+
 // A State says how far the local change of a path has come.
 type State uint8
 
 // The states.
 const (
-	Settled State = iota // there is none, or it is held
+	Settled State = iota // the path has no local change, or the change is held
 	Reading
-	Written // it is read, and not published yet
-	Deleted // likewise
+	Written // the file is hashed, and not published yet
+	Deleted // the deletion is not published yet
 )
 
 // Changes are the local changes of a replica.
@@ -31,8 +37,8 @@ type Changes interface {
 	Check(path string)
 }
 
-// maxWait is how long a change waits for another that is read, and still not published. That one waits for a lock,
-// whose holder may in turn wait for this node.
+// maxWait is how long a change waits for another that is hashed and still not published. The other change may wait for
+// a lock whose holder waits for this node, so the timeout prevents a deadlock.
 const maxWait = 10 * time.Second
 
 // An Outbox orders the local changes of all units. Programs write them in a safe order, but events, scans and reads do
@@ -40,7 +46,7 @@ const maxWait = 10 * time.Second
 type Outbox struct {
 	tree    *merkle.Tree
 	changes Changes
-	next    *unpublishedFiles // that new changes join; nil: none has
+	next    *unpublishedFiles // the next census; nil if no change waits for one
 	finding bool
 }
 
@@ -49,10 +55,9 @@ func NewOutbox(tree *merkle.Tree, changes Changes) *Outbox {
 	return &Outbox{tree: tree, changes: changes}
 }
 
-// An unpublishedFiles lists the unpublished files of repositories, at a time when all that preceded some changes was
-// known.
+// An unpublishedFiles is one census: the unpublished files of all repositories, by repository and rank.
 type unpublishedFiles struct {
-	writes map[group][]write // nil: it is not taken yet
+	writes map[group][]write // nil until the census is taken
 }
 
 type group struct {
@@ -62,15 +67,15 @@ type group struct {
 
 type write struct {
 	path   string
-	synced merkle.Hash // of the version that it replaces
+	synced merkle.Hash // the hash of the version that the write replaces
 }
 
-// A Ticket is the state of one change. Each new change starts with the zero value.
+// A Ticket is the state of one local change in the Outbox. Each new change starts with the zero value.
 type Ticket struct {
 	Awaited string // the path that it waits for, if that is known
 
 	census *unpublishedFiles
-	since  time.Time // since when it waits for no read
+	since  time.Time // the start of the timeout, which restarts while a file is being read
 }
 
 // waitFor notes that the change waits for a path, unless its time limit has passed. It reports whether it waits.
@@ -95,7 +100,7 @@ func (o *Outbox) AwaitsWrites(t *Ticket, u appfiles.Unit, rank appfiles.Rank, no
 		path, state := o.firstUnpublished(t.census, group{u, lower})
 		switch {
 		case path == "":
-		case state == Settled || state == Deleted: // it may be in a pack by now
+		case state == Settled || state == Deleted: // git may have moved the data into a pack
 			t.census = nil
 			return o.awaitCensus(t)
 		case t.waitFor(path, state, now):
@@ -146,8 +151,8 @@ func (o *Outbox) ListUnpublished() {
 	})
 }
 
-// AwaitsDatabase reports whether a change of a database or journal waits for another of these: they are published
-// together. along reports whether the change of a path is about to be published.
+// AwaitsDatabase reports whether a change of a database or journal has to wait for another file of the same database,
+// because they are published together. along reports whether the change of a path is about to be published too.
 func (o *Outbox) AwaitsDatabase(t *Ticket, u appfiles.Unit, along func(path string) bool, now time.Time) bool {
 	t.Awaited = ""
 	for _, path := range FilesOf(u) {

@@ -7,6 +7,9 @@ import (
 	"resonate/pkg/appfiles"
 )
 
+// This file gets the proofs for incoming versions, with one open question for each unit, and revokes them. inbox.go
+// describes the whole.
+
 // needsQuestion reports whether peers should be asked now. A database takes one set of versions at a time.
 func (a *arrivals) needsQuestion() bool {
 	anyProven := slices.ContainsFunc(a.proven[:], func(items map[*Item]bool) bool { return len(items) > 0 })
@@ -75,7 +78,8 @@ func (a *arrivals) prove(it *Item) {
 	it.version.Resume()
 }
 
-// invalidate voids the proofs of the ranks above one, and the answers that these are about to get.
+// invalidate revokes the proofs of all items with a rank greater than above, and excludes those ranks from the open
+// question.
 func (a *arrivals) invalidate(above appfiles.Rank) {
 	for rank := above + 1; rank <= appfiles.DeleteData; rank++ {
 		for it := range a.proven[rank] {
