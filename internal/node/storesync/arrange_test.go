@@ -233,12 +233,12 @@ func leaveOutByWalks(p *replay, v *view) {
 	isMissing := func(path string, e *merkle.Entry) bool {
 		return e.Live() && !s.all(e, s.isReadable) && !s.supersedes(path, e) && !s.o.Replica.Ignores(path) && !contents[e.Content]
 	}
-	withheld, partial, misfits := make(map[appfiles.Unit]bool), make(map[appfiles.Unit]bool), make(map[string]bool)
+	withheld, partial, mismatched := make(map[appfiles.Unit]bool), make(map[appfiles.Unit]bool), make(map[string]bool)
 	for path, e := range p.tree.All("") {
 		p.feeds = p.feeds && (e.Live() || !s.mirror.Get(path).Live())
 		switch {
-		case p.isMisfit(path, e):
-			p.withheld, misfits[path] = path, true
+		case p.isMismatchedJournal(path, e):
+			p.withheld, mismatched[path] = path, true
 		case !isMissing(path, e):
 		case v.withheld[path]:
 			p.withheld, withheld[appfiles.Named(path)] = path, true
@@ -255,13 +255,13 @@ func leaveOutByWalks(p *replay, v *view) {
 	}
 	hideByWalk(p, func(path string, e *merkle.Entry) bool {
 		u := appfiles.Named(path)
-		return partial[u] && (u.Kind == appfiles.Git || !e.IsDir()) || misfits[path] || p.isExpired(path, e)
+		return partial[u] && (u.Kind == appfiles.Git || !e.IsDir()) || mismatched[path] || p.isExpired(path, e)
 	})
 }
 
 func followMovesByWalks(p *replay) {
 	if notes := p.unheardNotes(); len(notes) > 0 {
-		if p.carry(notes); len(hideByWalk(p, p.isMisfit)) > 0 {
+		if p.carry(notes); len(hideByWalk(p, p.isMismatchedJournal)) > 0 {
 			p.withheld = "a misfit"
 		}
 	}

@@ -12,9 +12,12 @@ import (
 	"resonate/merkle"
 )
 
+// This file implements "resonate store check", which downloads and verifies the whole store. It records the damage that
+// it finds, and damage.go describes how that is repaired.
+
 // A Report is the result of Check.
 type Report struct {
-	Heads, Segments, Packs int   // that were read
+	Heads, Segments, Packs int   // how many objects were read
 	Files                  int   // in the largest tree
 	Bytes                  int64 // of the packs, as stored
 	Problems               []Problem
@@ -22,15 +25,17 @@ type Report struct {
 
 const remedyRepair = "machines that have the data upload it again when they next run; then check again"
 
-// Check reads and verifies every object that a head names, and that each file has its blocks. The next round repairs
-// what it can. progress, which may be nil, gets the bytes that are done.
+// Check reads and verifies every object that a head refers to, and checks that the store has all blocks of each file.
+// The next round repairs what it can. progress, which may be nil, is called with the bytes that are checked so far.
 func (s *Store) Check(ctx context.Context, progress func(done, total int64)) (Report, error) {
 	c := &check{s: s, report: new(Report), progress: progress, done: make(map[format.Name]bool)}
-	turn := make(chan struct{}, 1) // full while c is in use, and for good after the return
+	// If ctx ends, call returns while the request may still be running or queued. Without the lock, that request would
+	// write to the report while Check reads it.
+	inUse := make(chan struct{}, 1)
 	err := s.call(ctx, func(running context.Context) error {
 		select {
-		case turn <- struct{}{}:
-			defer func() { <-turn }()
+		case inUse <- struct{}{}:
+			defer func() { <-inUse }()
 		default:
 			return nil
 		}
@@ -39,11 +44,12 @@ func (s *Store) Check(ctx context.Context, progress func(done, total int64)) (Re
 		defer context.AfterFunc(ctx, cancel)()
 		return s.maintain(running, c.run)
 	})
-	turn <- struct{}{}
+	inUse <- struct{}{}
 	return *c.report, err
 }
 
-// A check is one call of Check. It is interrupted for this machine's changes, and then runs again.
+// A check is the state of one call of Check. It can be interrupted to upload this machine's changes. It then runs
+// again, and skips the objects in done.
 type check struct {
 	s        *Store
 	report   *Report
@@ -117,7 +123,9 @@ func (c *check) readAll(ctx context.Context, v *view) error {
 	return nil
 }
 
-// note notes the result of reading an object. It returns an error that is not the object's fault.
+// note records the result of reading an object: it increments count, or adds a problem to the report. It returns an
+// error only if the whole store has failed. A missing object is no problem if its writer has written a newer head since
+// the listing.
 func (c *check) note(ctx context.Context, name format.Name, err error, count *int) (failed error) {
 	defer func() { c.done[name] = failed == nil }()
 	if c.s.refusedAlone(ctx, err) != nil {
@@ -134,7 +142,7 @@ func (c *check) note(ctx context.Context, name format.Name, err error, count *in
 		return err
 	case errors.Is(err, backend.ErrMissing):
 		_, newest, err := listHeads(ctx, c.s.o.Backend)
-		if err != nil || newest[name.Node].Number > c.s.newest[name.Node].Number { // its writer has replaced it
+		if err != nil || newest[name.Node].Number > c.s.newest[name.Node].Number { // it is replaced
 			return err
 		}
 	}

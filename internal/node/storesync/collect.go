@@ -14,15 +14,22 @@ import (
 	"resonate/merkle"
 )
 
-// Garbage is collected without locks or clocks. Only its writer deletes a pack. It first writes a head that does not
-// offer the pack, and then lists the heads. Every writer also lists the heads after it has written its own, and uploads
-// what it needs and no head offers. So of a machine that drops a block and one that begins to need it, at least one
-// sees the other's head.
+// This file collects garbage: once a day, a machine deletes those of its packs that no tree and no kept earlier version
+// needs. Another machine may start to need such a block at any time, because it uploads no block that a head offers.
+// There are no locks or common clocks to prevent that, so a pack is deleted in steps:
+//
+//  1. collect withdraws the pack, after copying its needed blocks to a new one. Only its writer may do that.
+//  2. sweep writes a head that does not offer the pack, and then lists the heads.
+//  3. If a head now needs a block that only this pack has, sweep offers the pack again. Otherwise it deletes it.
+//
+// Every writer also lists the heads after it has written its own, and uploads what it needs and no head offers. So if
+// one machine drops a block while another begins to need it, at least one of them sees the other's head.
 
-// smallPack is the size of blocks below which packs are worth joining.
+// smallPack is the number of bytes of blocks below which a pack is worth merging with others.
 const smallPack = 1 << 20
 
-// knowsAllHeads reports whether every writer's last head can be read. Otherwise nothing is deleted.
+// knowsAllHeads reports whether the latest head of every writer is present, readable and accepted. Otherwise it is
+// unknown which blocks are needed, and no collection may delete any.
 func (s *Store) knowsAllHeads() bool {
 	return len(s.broken) == 0 && len(s.strangers) == 0 && len(s.older()) == 0 && !s.mustReplace()
 }
@@ -55,14 +62,15 @@ func (s *Store) needed() (keys map[merkle.Hash]bool, complete bool) {
 // needs has the keys of the blocks that a collection keeps.
 type needs struct {
 	trees    map[merkle.Hash]bool
-	history  map[merkle.Hash]bool // without those of trees
-	complete bool                 // all of them are offered
+	history  map[merkle.Hash]bool // the blocks that only earlier versions need
+	complete bool                 // each block of both sets is offered by some head
 	choice   *storehistory.Choice
-	evicted  map[merkle.Hash]bool // of the versions that have to make room: see evict.go
+	evicted  map[merkle.Hash]bool // blocks to drop from a full store: see evict.go
 }
 
 func (n needs) has(key merkle.Hash) bool { return n.trees[key] || n.history[key] }
 
+// needs computes which blocks the trees and the kept earlier versions need.
 func (s *Store) needs() (n needs) {
 	n.trees, n.complete = s.needed()
 	n.choice, n.evicted = s.chooseHistory(n.trees), s.local.evicted()
@@ -76,8 +84,8 @@ func (s *Store) needs() (n needs) {
 	return n
 }
 
-// collect is the daily work. It repairs what the store has lost, deletes the objects that no head names, and withdraws
-// the packs that are not worth keeping. sweep deletes those.
+// collect runs the daily collection. It uploads again what the store has lost, deletes the objects that no head refers
+// to, and withdraws the packs that are not worth keeping. sweep deletes the withdrawn packs.
 func (s *Store) collect(ctx context.Context) error {
 	defer s.begin(collecting, 0)()
 	s.local.Collected = time.Now().Add(-(collectPolls - recollectPolls) * s.o.Poll) // in case it fails
@@ -101,7 +109,7 @@ func (s *Store) collect(ctx context.Context) error {
 		if err := s.repack(ctx, n); err != nil {
 			return err
 		}
-		if s.trimRecords(n); len(s.withdrawn) == 0 { // else sweep still needs them
+		if s.trimRecords(n); len(s.withdrawn) == 0 { // otherwise sweep still needs the evicted keys
 			s.local.forgetEvicted()
 		}
 	}
@@ -109,8 +117,9 @@ func (s *Store) collect(ctx context.Context) error {
 	return s.local.save()
 }
 
-// deleteOrphans deletes what this machine has written and does not use, and what is not adopted of retired machines.
-// Nobody knows the blocks in such a pack, so it stays unless the store is complete without it.
+// deleteOrphans deletes the objects of this machine and of removed machines that nothing refers to, and their
+// unfinished temporary objects. No head lists the blocks of an orphaned pack, so it is deleted only if complete says
+// that all needed blocks are offered elsewhere.
 func (s *Store) deleteOrphans(ctx context.Context, objects []backend.Object, complete bool) error {
 	adopted := s.adopted()
 	for _, o := range objects {
@@ -134,7 +143,8 @@ func (s *Store) deleteOrphans(ctx context.Context, objects []backend.Object, com
 	return nil
 }
 
-// inUse returns the positions in a pack of the needed blocks for which it is the preferred place.
+// inUse returns the positions and the total size of the needed blocks in p. It skips a block for which the index
+// prefers another copy.
 func (s *Store) inUse(p *pack, needed map[merkle.Hash]bool) (positions []int, bytes int64) {
 	for i, b := range p.blocks {
 		key := keyOf(b)
@@ -192,7 +202,8 @@ func (s *Store) repack(ctx context.Context, n needs) error {
 	return nil
 }
 
-// copyNeeded is copyUsed for the trees, and then for the history. In a full store it copies nothing.
+// copyNeeded calls copyUsed for the blocks of the trees, and then for those of the history. If the store is full, it
+// deletes the copies that it has made, and returns no packs.
 func (s *Store) copyNeeded(ctx context.Context, packs []*pack, n needs) ([]*pack, error) {
 	before := maps.Clone(s.local.loose)
 	copied, err := s.copyUsed(ctx, packs, n.trees)
@@ -210,7 +221,8 @@ func (s *Store) copyNeeded(ctx context.Context, packs []*pack, n needs) ([]*pack
 	return copied, err
 }
 
-// copyUsed copies the used blocks of some packs into new ones. It returns the packs that it could read.
+// copyUsed copies the used blocks of packs into new packs. It returns the old packs that have no such block left to
+// copy.
 func (s *Store) copyUsed(ctx context.Context, packs []*pack, needed map[merkle.Hash]bool) (copied []*pack, err error) {
 	out := s.newPacker(ctx)
 	defer func() { err = cmp.Or(out.close(), err) }()

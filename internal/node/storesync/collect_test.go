@@ -88,7 +88,7 @@ func (m *machine) beforeHead(f func()) {
 }
 
 // One machine drops a block while another begins to need it. Whichever head comes first, the block stays.
-func TestCollectionRacesWithAWriter(t *testing.T) {
+func TestCollectionKeepsBlocksThatAConcurrentWriterNeeds(t *testing.T) {
 	for _, ownerWaits := range []bool{true, false} {
 		t.Run(fmt.Sprint("the owner waits: ", ownerWaits), func(t *testing.T) {
 			w := newWorld(t).withoutHistory()

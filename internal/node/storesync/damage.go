@@ -10,8 +10,10 @@ import (
 	"resonate/internal/store/format"
 )
 
-// A machine names in its head the objects that it could not read. Their writer then rewrites its head and its segments.
-// The blocks of such a pack no longer count as offered, so every machine that needs them uploads them again.
+// This file repairs a store that has lost or damaged objects. A machine lists the objects that it could not read in its
+// head, which makes them suspect on all machines. The writer of a suspect head or segment writes it again. The blocks
+// of a suspect pack no longer count as offered, so every machine that needs them uploads them again. unreadablepacks.go
+// deals with packs that are only late or unavailable.
 
 // suspects returns the objects that some machine could not read.
 func (s *Store) suspects() map[format.Name]bool {
@@ -35,7 +37,8 @@ func (s *Store) noteDamage(u *unreadable) {
 	s.damaged[u.name] = true
 }
 
-// survey lists the whole store, and notes the packs and this machine's segments that are missing or cut.
+// survey lists and returns all objects of the store. It records as damaged the packs that are missing or have the wrong
+// size, and the missing segments of this machine and of retired ones.
 func (s *Store) survey(ctx context.Context) ([]backend.Object, error) {
 	objects, err := s.o.Backend.List(ctx, "")
 	if err != nil {
@@ -61,7 +64,7 @@ func (s *Store) survey(ctx context.Context) ([]backend.Object, error) {
 			if size, ok := sizes[p.name.String()]; !ok {
 				missing(p.name)
 			} else if size != p.size {
-				s.noteDamage(&unreadable{p.name, cutError(p, size)})
+				s.noteDamage(&unreadable{p.name, wrongSizeError(p, size)})
 			}
 		}
 		for _, ref := range v.head.AllSegments() {

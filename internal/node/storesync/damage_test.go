@@ -14,8 +14,8 @@ import (
 	"resonate/internal/test/level"
 )
 
-// spoilers are the ways in which a store can spoil an object.
-var spoilers = map[string]func(*memory.Store, string){
+// damageKinds are the ways in which a store can damage an object.
+var damageKinds = map[string]func(*memory.Store, string){
 	"lost":      (*memory.Store).Lose,
 	"cut":       func(s *memory.Store, name string) { s.Cut(name, 1000) },
 	"altered":   func(s *memory.Store, name string) { s.Alter(name, 2000) },
@@ -23,9 +23,9 @@ var spoilers = map[string]func(*memory.Store, string){
 }
 
 // The reader keeps its files and says what is wrong. The writer's next round repairs the store.
-func TestSpoiledObjects(t *testing.T) {
+func TestDamagedObjectsAreReportedAndUploadedAgain(t *testing.T) {
 	level.Slow(t)
-	for how, spoil := range spoilers {
+	for how, damage := range damageKinds {
 		for _, dir := range []string{"packs/", "trees/", "heads/"} {
 			t.Run(how+" "+dir[:5], func(t *testing.T) {
 				w := newWorld(t)
@@ -33,7 +33,7 @@ func TestSpoiledObjects(t *testing.T) {
 				a.write("f=three")
 				a.sync()
 				for _, name := range w.names(dir + a.replica.Node().String()) {
-					spoil(w.objects, name)
+					damage(w.objects, name)
 				}
 				b.sync()
 				b.has("f=one", "g=two")
@@ -75,7 +75,7 @@ func TestDailyListingFindsLostPacks(t *testing.T) {
 }
 
 // Machines that have joined since a content was lost for good still sync with each other.
-func TestContentThatIsLostForGood(t *testing.T) {
+func TestLostContentIsReportedAndBlocksNoOtherFile(t *testing.T) {
 	w := newWorld(t)
 	a := w.join("a", "lost=one")
 	lost := w.names("packs")[0]
@@ -93,7 +93,7 @@ func TestContentThatIsLostForGood(t *testing.T) {
 	w.join("c").has("kept=two", "later=three", "new=four")
 }
 
-func TestRollback(t *testing.T) {
+func TestRollbackOfTheStoreUndoesNoChange(t *testing.T) {
 	w := newWorld(t)
 	a, b := w.join("a", "f=one", "g=two"), w.join("b")
 	old := w.objects.Snapshot()

@@ -7,9 +7,11 @@ import (
 	"resonate/merkle"
 )
 
-// A play has two questions about whole trees. A view keeps the answers, and updates them with each record.
+// Each play needs two facts about a whole tree: which of its tombstones have expired, and whether the replica has a
+// content at any path. This file caches both in a view, and updates them with each record, so that a play need not walk
+// the tree. replay.go uses them.
 
-// An expiry has the tombstones of a view that a horizon covers.
+// An expiry caches the paths of the tombstones of a view that a horizon covers.
 type expiry struct {
 	horizon merkle.Vector
 	paths   map[string]bool // nil: no play has asked yet
@@ -26,7 +28,7 @@ func (x *expiry) at(tree *merkle.Tree, horizon merkle.Vector) []string {
 	return slices.Collect(maps.Keys(x.paths))
 }
 
-// note takes the new entry of a path, or nil.
+// note updates the cache for the new entry of a path. e is nil if the entry was removed.
 func (x *expiry) note(path string, e *merkle.Entry) {
 	if x.paths != nil && e != nil && !e.Live() && x.horizon.Covers(e.Version.Vector) {
 		x.paths[path] = true
@@ -45,7 +47,7 @@ func coveredTombstones(tree *merkle.Tree, horizon merkle.Vector) []string {
 // contentCounts says how many entries have each content.
 type contentCounts map[merkle.Hash]int32
 
-// add counts an entry, which may be nil, n times more.
+// add adds n to the count of the content of e, which may be nil.
 func (c contentCounts) add(e *merkle.Entry, n int32) {
 	if e == nil {
 		return
@@ -72,7 +74,8 @@ func (v *view) contentsOf(tree *merkle.Tree) func(merkle.Hash) bool {
 	return func(content merkle.Hash) bool { return stored[content]+since[content] > 0 }
 }
 
-// releaseContents frees the counts of contentsOf, unless the last play of one of the views has used them.
+// releaseContents frees the counts of contentsOf in all views. It keeps them while some view has not been played, or
+// has needed them in its last play.
 func releaseContents(views map[merkle.NodeID]*view) {
 	for _, v := range views {
 		if v.lacked || !v.tried {

@@ -14,11 +14,14 @@ import (
 	"resonate/pkg/timers"
 )
 
+// This file downloads the packs from which a play serves blocks (source.go). It keeps the decrypted blocks in temporary
+// files, so that a pack is downloaded once for all the files in it.
+
 // maxFetched is how many packs are kept on disk. The replica fetches up to 64 large files in turns, so fewer would have
 // packs downloaded again and again.
 const maxFetched = 96
 
-// downloads are the packs that the plays have asked for. They outlast a play that is interrupted or repeated. The
+// downloads is a cache of the packs that plays have asked for. It survives a play that is interrupted or repeated. The
 // methods are safe for concurrent use.
 type downloads struct {
 	ctx     context.Context
@@ -28,12 +31,13 @@ type downloads struct {
 	running sync.WaitGroup
 
 	mu       sync.Mutex
-	fetched  []*fetchedPack // the last used one last
+	fetched  []*fetchedPack // ordered from the least to the most recently used
 	good     []format.Name  // read and verified since takeGood
 	expected map[expectation]bool
 }
 
-// An expectation is the size of an announcement. A play that is repeated makes it again.
+// An expectation identifies an announcement by its path and size, so that a repeated play does not add it to
+// Status.ToFetch twice.
 type expectation struct {
 	path  string
 	bytes int64
@@ -54,7 +58,7 @@ func newDownloads(ctx context.Context, r reader) *downloads {
 	return d
 }
 
-// beginDownloads makes sure that there is s.downloads.
+// beginDownloads creates s.downloads, unless it exists.
 func (s *Store) beginDownloads(ctx context.Context) {
 	if s.downloads == nil {
 		s.downloads = newDownloads(ctx, s.reader())
@@ -88,7 +92,8 @@ func (d *downloads) read(ctx context.Context, at blockLocation, p []byte) error 
 	return context.Cause(ctx)
 }
 
-// use returns the fetchedPack of a pack. If it is new, its download begins.
+// use returns the cache entry of p, and marks it as the most recently used. If there is none, it starts the download,
+// and evicts the least recently used pack from a full cache.
 func (d *downloads) use(p *pack) *fetchedPack {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -150,14 +155,15 @@ func (d *downloads) readFetched(f *fetchedPack, i int, p []byte) (done bool, err
 	return true, err
 }
 
-// busy reports whether a pack is under way.
+// busy reports whether a pack is being downloaded.
 func (d *downloads) busy() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return slices.ContainsFunc(d.fetched, func(f *fetchedPack) bool { return !f.hasEnded() })
 }
 
-// takeGood returns the packs that were read since the last call, and forgets those that have failed.
+// takeGood returns the packs that were verified since the last call. It drops the failed ones from the cache, so that
+// they can be retried.
 func (d *downloads) takeGood() (good []format.Name) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -171,7 +177,7 @@ func (d *downloads) takeGood() (good []format.Name) {
 	return good
 }
 
-// expect reports whether e is new.
+// expect records e, and reports whether it is new.
 func (d *downloads) expect(e expectation) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -180,7 +186,7 @@ func (d *downloads) expect(e expectation) bool {
 	return !known
 }
 
-// close cancels the downloads, and drops all packs. No call of read may be left.
+// close cancels the downloads, and drops all packs. No call of read may be running.
 func (d *downloads) close() {
 	d.cancel()
 	d.running.Wait()

@@ -12,11 +12,13 @@ import (
 	"resonate/pkg/fs/durable"
 )
 
-// A machine that finds the store full cannot always delete the history at once. A version may share its pack with
-// current files, or be in another machine's. Its blocks are then evicted: their writer's next collection frees them.
+// A machine that finds the store full (storefull.go) cannot always delete earlier versions at once. A version may share
+// its pack with current files, or be in another machine's pack. This file then marks its blocks as evicted, and the
+// next collection of the pack's writer frees them.
 
-// askForRoom evicts some bytes of the history. If other machines have such blocks, its head tells them how much of the
-// history may stay. That figure, unlike the need, is still right after they have acted on it.
+// askForRoom evicts about need bytes of the history. kept has the blocks that must stay. If evicted blocks are in other
+// machines' packs, it writes a head that tells them how large the history may be. It sends that limit instead of need,
+// because the limit stays valid after a machine has acted on it.
 func (s *Store) askForRoom(ctx context.Context, kept map[merkle.Hash]bool, need int64) error {
 	choice := storehistory.NewChoice(s.earlierVersions(), time.Time{}, isAmong(kept))
 	_, size := choice.Size()

@@ -10,8 +10,9 @@ import (
 	"resonate/pkg/appfiles"
 )
 
-// A head is written before all its contents are uploaded, and its writer may never return. So it also names the last
-// stored versions of what is incomplete. These stand in for the new ones, in a play that has to leave something out.
+// A head may be written before all its contents are uploaded, and its writer may never return to finish. So the head
+// also has the last completely stored version of each incomplete path, called a stand-in. If a play lacks some content,
+// it shows the stand-ins instead of the new versions (leaveOut in replay.go).
 
 // standIns are the earlier versions of some paths of a head.
 type standIns struct {
@@ -20,7 +21,8 @@ type standIns struct {
 }
 
 // nextStandIns returns the stand-ins for the next head. changed are the paths that differ from the last head, and due
-// those that are not uploaded. Deletions wait for the end of an upload, which may have the files under other names.
+// the files that are not uploaded yet. Until the upload is finished, deleted paths get stand-ins too, because the files
+// may have been moved to names that are not uploaded yet.
 func (s *Store) nextStandIns(changed, due []string, finished bool) standIns {
 	own, incomplete := s.own(), make(map[appfiles.Unit]bool)
 	for _, path := range due {

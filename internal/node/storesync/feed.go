@@ -11,20 +11,24 @@ import (
 	"resonate/syncproto"
 )
 
+// This file speeds up the download of new directories during a play (session.go), by sending their small files inside
+// the announcements.
+
 // maxFed is how many bytes of small files may wait for the replica's acknowledgement.
 const maxFed = 16 << 20
 
-// A feed announces new directories together with their small files, which the replica then writes several times
-// faster. It has a goroutine of its own, because it waits for the store. So its announcements are late, and it is used
-// only for a head that deletes nothing: a deletion must not overtake the new name of a file.
+// A feed announces new directories together with the contents of their small files, which the replica then writes
+// several times faster. It has its own goroutine, because it waits for downloads. Its announcements can therefore be
+// overtaken by others. So it is used only for a head that deletes nothing: the deletion of a moved file must not arrive
+// before its new name.
 type feed struct {
 	changed chan struct{} // there is more work, or more room
 
 	mu      sync.Mutex
 	queue   []syncproto.Announcement // without their contents
-	queued  map[string]bool          // their paths, and those of their files
+	queued  map[string]bool          // the paths in queue, including the bundled files
 	unacked map[uint64]int64         // bytes, by sequence number
-	bytes   int64                    // their sum
+	bytes   int64                    // the sum of unacked
 
 	lastOf   map[string]uint64 // by git directory: the last of its announcements that is not sent yet
 	barriers map[uint64]uint64 // by ID: the announcement that the answer has to follow
@@ -60,8 +64,8 @@ func (f *feed) add(list []syncproto.Announcement) {
 	})
 }
 
-// postpone takes over the answer to a barrier for a repository of which files are queued, and reports whether it has.
-// The replica applies the refs when it has that answer, and the objects that preceded it.
+// postpone reports whether m is a barrier for a git repository that has queued files. If so, the feed answers it after
+// sending them. The replica applies refs once it has the answer, so an early one would let a ref overtake its objects.
 func (f *feed) postpone(m *syncproto.Barrier) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -121,7 +125,7 @@ func (f *feed) busy() bool {
 	return len(f.queued) > 0
 }
 
-// take returns the next announcements, or none if the replica has enough.
+// take dequeues the next announcements. It returns none while maxFed bytes are unacknowledged.
 func (f *feed) take() []syncproto.Announcement {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -7,15 +7,18 @@ import (
 	"resonate/merkle"
 )
 
-// The files of a git repository depend on each other. Two connected machines exchange them at once, but a machine may
-// be alone with a head for days.
+// The files of a git repository depend on each other: a new commit may need old objects that another machine has just
+// deleted. Two connected machines resolve that at once, but through a store the writer of the commit may be away for
+// days. This file detects that case for prepare in replay.go.
 
-// ownChangesTime limits the wait for the replica's own changes before a play. mayNeedDeleted has to know them.
+// ownChangesTime is how long a play waits for the replica to publish its local changes. mayNeedDeleted can only see the
+// deletions that are published.
 const ownChangesTime = 5 * time.Second
 
-// mayNeedDeleted reports whether the head has a new commit in a repository of which the replica has deleted data that
-// the head still has. The head's writer refuses such a deletion, unless it comes from a node that has seen the commit.
-// So the replica must not say that it has. differing is the result of arrange. seen is what it has seen so far.
+// mayNeedDeleted reports whether the head has a commit that is new to the replica, in a repository from which the
+// replica has deleted data that the head still has. The commit may need that data. The head's writer refuses the
+// deletion, unless it comes from a node that has seen the commit. So the play must not mark the head's changes as seen
+// by the replica. differing is the result of arrange, and seen is what the replica has seen so far.
 func (p *replay) mayNeedDeleted(differing []string, seen merkle.Vector) bool {
 	deleted := make(map[string]bool) // git directories
 	for _, path := range differing {

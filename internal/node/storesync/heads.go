@@ -16,11 +16,15 @@ import (
 	"resonate/merkle"
 )
 
+// This file is the first step of a round (doc.go). It lists the heads, reads the new ones, and sorts each writer's
+// newest head into one of four maps: views if it is accepted, broken if it cannot be read, strangers if its signer is
+// no member, and formers if its writer was removed (removedwriters.go).
+
 // heads is what a Store knows of the heads in the store.
 type heads struct {
 	present  bool                          // the store's key was found, and nothing has failed since
-	keyFound bool                          // and that was since the last listing
-	started  bool                          // this machine's head from before the start was looked for
+	keyFound bool                          // the key was found since the last listing
+	started  bool                          // checkOwn has looked for this machine's head from the last run
 	cloned   bool                          // another process writes under this node's ID
 	listed   []format.Name                 // all heads
 	newest   map[merkle.NodeID]format.Name // of each writer
@@ -32,13 +36,13 @@ type heads struct {
 	formers   map[merkle.NodeID]*removedWriter // the newest heads of removed writers
 
 	failed  map[format.Name]error // the packs that could not be read: see forgetFailures
-	damaged map[format.Name]bool  // the objects that this machine names in its head
+	damaged map[format.Name]bool  // the objects that this machine reports as damaged in its head
 }
 
 // A brokenHead is a head that cannot be read, because of itself or of a segment.
 type brokenHead struct {
 	name  format.Name
-	head  *format.Head // nil: it is the cause
+	head  *format.Head // nil if the head object itself is unreadable
 	cause *unreadable
 }
 
@@ -69,8 +73,8 @@ func (s *Store) signed() (list []*format.Head) {
 	return list
 }
 
-// findKey checks that the store is there, and is this one, unless that was done since the last listing. Nothing is
-// written without it.
+// findKey checks that the key object of this store is at the address, unless that was checked since the last listing.
+// Each write calls it first, so that nothing is written to an unmounted disk or into another store.
 func (s *Store) findKey(ctx context.Context) (err error) {
 	if !s.keyFound {
 		err = s.o.Keys.Present(ctx, s.o.Backend)
@@ -86,7 +90,7 @@ func listHeads(ctx context.Context, b backend.Backend) (all []format.Name, newes
 	return all, newest, err
 }
 
-// headsAmong is listHeads for a listing that was made.
+// headsAmong returns the names of the heads among objects, and the newest of each writer.
 func headsAmong(objects []backend.Object) (all []format.Name, newest map[merkle.NodeID]format.Name) {
 	newest = make(map[merkle.NodeID]format.Name)
 	for _, o := range objects {
@@ -179,7 +183,7 @@ func (s *Store) readHeads(ctx context.Context, last bool) (err error) {
 	return s.admitAll(ctx, last)
 }
 
-// isNew reports whether a head has to be read.
+// isNew reports whether the head with that name has not been read yet, and belongs to no removed writer.
 func (s *Store) isNew(n format.Name) bool {
 	if n.Node == s.self && s.started && n.Number <= s.local.Numbers[n.Node.String()] {
 		return false // this machine has written it
@@ -187,7 +191,8 @@ func (s *Store) isNew(n format.Name) bool {
 	return !s.views[n.Node].names(n) && s.broken[n.Node] == nil && s.strangers[n.Node] == nil && !s.isRemoved(n.Node)
 }
 
-// noteBroken notes why a head cannot be read. It returns an error if that may pass.
+// noteBroken records that a head is unreadable because of err. If the failure may be temporary, it records nothing and
+// returns an error. last says that this is the last try of refresh.
 func (s *Store) noteBroken(name format.Name, h *format.Head, err error, last bool) error {
 	u, ok := errors.AsType[*unreadable](err)
 	switch {
@@ -237,8 +242,8 @@ func (s *Store) admitAll(ctx context.Context, last bool) error {
 	return nil
 }
 
-// admits reports whether the signer of a head is a member. The head may show that itself, so its statements are tried
-// on a copy of the set.
+// admits reports whether the signer of a head is a member. The proof of that may be among the membership statements in
+// the head itself, so admits merges them into a copy of the set of members.
 func (s *Store) admits(h *format.Head) bool {
 	set := s.o.Replica.Members()
 	if set.Is(h.Writer) || h.Name.Node == s.self {
@@ -268,8 +273,8 @@ func mergeEncoded(set *members.Set, encoded []byte) error {
 	return err
 }
 
-// checkOwn finds out what the store has lost, if it does not have this machine's last head. At the start it also checks
-// the loose packs.
+// checkOwn checks that the store still has this machine's last head. If not, it surveys the store to find out what else
+// is lost. After a start it also surveys the store if there are loose packs, which may no longer exist.
 func (s *Store) checkOwn(ctx context.Context) error {
 	if !s.started {
 		if err := s.recall(ctx); err != nil {
@@ -291,7 +296,8 @@ func (s *Store) checkOwn(ctx context.Context) error {
 	return nil
 }
 
-// recall takes the cached copy of this machine's head, if the store has none that is as new.
+// recall loads this machine's last head from the local cache, if the store has none that is as new. It also restores
+// the list of damaged objects from that head.
 func (s *Store) recall(ctx context.Context) error {
 	name := format.HeadName(s.self, s.local.Numbers[s.self.String()])
 	if own := s.own(); own == nil || own.head.Name.Number < name.Number {

@@ -16,22 +16,25 @@ import (
 	"resonate/merkle"
 )
 
-// The segment that replaces a version in a head's tree also records it as an earlier one. So the history costs no
-// request, and no collection sees the change without its record. Each machine applies its own limits to its own packs
-// and records. Package storehistory has the rules, and historyreader.go reads the versions for a restore.
+// This file keeps earlier versions of files in the store. The segment that replaces a version in a head's tree also has
+// a record of the old version. So the history costs no request, and no collection can see the change without the record
+// that keeps its blocks. Each machine applies its own limits to its own packs and records. Package storehistory has the
+// rules, and historyreader.go reads the versions for a restore.
 
 // history is this machine's state of the history in the store.
 type history struct {
-	// trimmed has the records of this machine whose block lists the next head leaves out. true: the record goes too.
+	// trimmed has the records whose block lists this machine's next head leaves out. If the value is true, the record
+	// has expired, and is left out too.
 	trimmed  map[storehistory.Key]bool
-	answered []format.Name // the heads whose requests for room it has dealt with
+	answered []format.Name // the heads whose requests for room were handled: see evict.go
 
 	status   control.StoreHistory
 	measured extent      // of the heads that status describes
-	outdated atomic.Bool // there are newer heads. Any goroutine may read it
+	outdated atomic.Bool // the heads have changed since status was measured
 }
 
-// An extent identifies the heads whose records count, and says how large they are.
+// An extent identifies the heads from which the history was measured, and counts their records. historyStatus compares
+// two extents to decide whether to measure again.
 type extent struct {
 	heads   []format.Name
 	bases   map[*format.Head]bool
@@ -46,7 +49,8 @@ func extentOf(views []*view) extent {
 	return x
 }
 
-// historyViews returns the views whose records count.
+// historyViews returns the views whose earlier versions belong to the history: those of the members, and the final
+// heads of removed writers.
 func (s *Store) historyViews() (list []*view) {
 	for _, node := range merkle.SortedNodes(s.views) {
 		list = append(list, s.views[node])
@@ -59,7 +63,8 @@ func (s *Store) historyViews() (list []*view) {
 	return list
 }
 
-// addEarlier adds to c the records that no member has: of the versions that c replaces, and of removed writers.
+// addEarlier adds records of earlier versions to c: for the versions that c replaces, and from the final heads of
+// removed writers. It skips those that some member's head has already.
 func (s *Store) addEarlier(c *change) {
 	records := storehistory.Between(&s.own().tree, &s.mirror, c.paths, time.Now())
 	records = slices.DeleteFunc(records, func(r format.Earlier) bool { return s.o.Replica.Ignores(r.Path) })
@@ -76,7 +81,7 @@ func (s *Store) addEarlier(c *change) {
 	}
 }
 
-// unrecorded returns those of some records whose versions none of the views has a record of.
+// unrecorded returns the records that none of the views has.
 func unrecorded(records []format.Earlier, views map[merkle.NodeID]*view) (left []format.Earlier) {
 	all := slices.Collect(maps.Values(views))
 	for _, r := range records {
@@ -114,8 +119,8 @@ func (s *Store) earlierVersions() []storehistory.Version {
 	return storehistory.Merge(records, newContents(s.allViews(), slices.Collect(maps.Values(s.local.loose)), isLost).blocksOf)
 }
 
-// past returns a function that tells a joining replica the versions of a path. One in a head has ended if another head
-// has a record of it, or has replaced or deleted it.
+// past returns a function that lists the versions of a path for a joining replica (see joining.Past). A version in a
+// head's tree counts as ended if some head has recorded it as an earlier version, or has a later one.
 func (s *Store) past() func(path string) (present, ended []*merkle.Entry) {
 	views := s.historyViews()
 	recorded := sync.OnceValue(func() map[string][]*merkle.Entry {
@@ -148,7 +153,8 @@ func (s *Store) past() func(path string) (present, ended []*merkle.Entry) {
 	}
 }
 
-// chooseHistory applies this machine's limits. inTrees has the keys of the blocks that stay anyway.
+// chooseHistory decides which earlier versions to keep, by this machine's limits of age and size. inTrees has the keys
+// of the blocks that current files need, which take no extra room.
 func (s *Store) chooseHistory(inTrees map[merkle.Hash]bool) *storehistory.Choice {
 	all := s.earlierVersions()
 	var newest time.Time
@@ -182,7 +188,7 @@ func keysOf(versions []storehistory.Version, except map[merkle.Hash]bool) map[me
 	return keys
 }
 
-// trimRecords has the next head leave out the expired records, and the block lists of dropped versions.
+// trimRecords marks what the next head is to leave out: the expired records, and the block lists of dropped versions.
 func (s *Store) trimRecords(n needs) {
 	stays := make(map[storehistory.Key]bool)
 	for _, v := range n.choice.Dropped {
@@ -202,8 +208,8 @@ func (s *Store) trimRecords(n needs) {
 	}
 }
 
-// To measure the history takes a pass over all heads. So that is repeated only when one of them was read from its
-// start, or when they have grown by one record in measureAfter, or for MeasureHistory.
+// Measuring the history takes a pass over all heads. So it is repeated only when a view has been rebuilt, when the
+// number of records has changed by more than one in measureAfter, or for MeasureHistory.
 const measureAfter = 100
 
 // measureTimeout is how long MeasureHistory waits for the end of a round.
@@ -237,7 +243,7 @@ func (s *Store) measureHistory() {
 	}
 }
 
-// historyStatus describes the history. It logs a warning that is new.
+// historyStatus describes the history for the status. It logs the warning in it, if that has changed.
 func (s *Store) historyStatus() control.StoreHistory {
 	views := s.historyViews()
 	now, last := extentOf(views), &s.history.measured

@@ -92,7 +92,7 @@ func onEachMachine(t *testing.T, files []string, work func(author *machine) func
 	}
 }
 
-func TestUndoFromTheStore(t *testing.T) {
+func TestEditsAndDeletionsAreUndoneFromTheStore(t *testing.T) {
 	level.Slow(t)
 	onEachMachine(t, []string{"f=0", "d/old=old"}, func(a *machine) func(*machine) {
 		a.change("f=1", "d/new=new", "e/draft=first")
@@ -130,7 +130,7 @@ func TestRestoreFromBeforeAChangeThatWasUndone(t *testing.T) {
 	})
 }
 
-func TestUndoBeforeTheUpload(t *testing.T) {
+func TestDeletionIsUndoneBeforeItsUpload(t *testing.T) {
 	a := newWorld(t).join("a", "f=one")
 	a.must(os.Remove(a.path("f")))
 	a.publish()

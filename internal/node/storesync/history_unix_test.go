@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestRestoreATimeFromTheStore(t *testing.T) {
+func TestFolderIsRestoredToATimeFromTheStore(t *testing.T) {
 	large := noise("large", 1, 600<<10)
 	onEachMachine(t, []string{"f=0", "good=0", "gone=0", "renamed=r"}, func(a *machine) func(*machine) {
 		a.must(os.Symlink("f", a.path("link")))

@@ -18,13 +18,16 @@ import (
 	"resonate/merkle"
 )
 
+// This file reads earlier versions from the store, for the commands that list and restore them. history.go describes
+// how they are stored.
+
 // contents finds the blocks of files in some heads.
 type contents struct {
 	views []*view
 	index index
 }
 
-// newContents indexes the packs of some views, and further ones, except those that are lost.
+// newContents indexes the packs of views, and the additional packs. It skips those for which isLost is true.
 func newContents(views []*view, packs []*pack, isLost func(format.Name) bool) *contents {
 	for _, v := range views {
 		packs = slices.AppendSeq(packs, maps.Values(v.packs))
@@ -64,10 +67,10 @@ type historyReader struct {
 	own        *view // nil: this machine has no head
 	records    []format.Earlier
 	incomplete error                // why a head could not be read
-	lost       map[format.Name]bool // packs
+	lost       map[format.Name]bool // the packs that cannot be read
 
 	held      map[format.Name][][]byte // the blocks of the packs that were read
-	order     []*pack                  // those packs, the last used one last
+	order     []*pack                  // the packs in held, the least recently used first
 	heldBytes int64
 }
 
@@ -116,7 +119,8 @@ func (h *historyReader) refresh(ctx context.Context) error {
 	}
 }
 
-// readHeads takes the blocks of all heads, which are verified. It takes the records of members, and of final heads.
+// readHeads reads the given heads. It uses the packs of all of them, because each block is verified by its hash. It
+// accepts earlier versions only from members, and from the final heads of removed writers.
 func (h *historyReader) readHeads(ctx context.Context, newest map[merkle.NodeID]format.Name) {
 	h.own, h.records, h.incomplete = nil, nil, nil
 	var views []*view
@@ -173,7 +177,8 @@ func (h *historyReader) Copy(ctx context.Context, v *storehistory.Version, w io.
 	return nil
 }
 
-// block returns a block. If its pack cannot be read, a collection may just have copied it to another.
+// block returns the data of a block. If its pack cannot be read, a collection may just have moved the block to another
+// pack, so it reads the heads again and retries.
 func (h *historyReader) block(ctx context.Context, key merkle.Hash) ([]byte, error) {
 	cause := fmt.Errorf("read its pack: %w", backend.ErrMissing)
 	for h.contents.index.has(key) {
@@ -193,7 +198,7 @@ func (h *historyReader) block(ctx context.Context, key merkle.Hash) ([]byte, err
 	return nil, cause
 }
 
-// hold returns the blocks of a pack, and keeps them for the next files.
+// hold returns the blocks of a pack, through a cache of maxHeld bytes.
 func (h *historyReader) hold(ctx context.Context, p *pack) ([][]byte, error) {
 	if h.held[p.name] == nil {
 		blocks, err := h.pack(ctx, p)

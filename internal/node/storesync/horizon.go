@@ -8,7 +8,11 @@ import (
 	"resonate/syncproto"
 )
 
-// knowledge is what several heads, and the replica, know together of the members.
+// This file decides whether a head is too old to be played. Tombstones at or below the horizon are dropped everywhere.
+// A head from before those deletions still has the files, and playing it could bring them back. A head that is safe to
+// play is called current.
+
+// knowledge combines what several heads, and the replica, report about the horizon and about what each member has seen.
 type knowledge struct {
 	store   merkle.NodeID
 	seenBy  map[merkle.NodeID]merkle.Vector
@@ -33,15 +37,15 @@ func (k *knowledge) add(known []syncproto.Known, horizon merkle.Vector) {
 	}
 }
 
-// isCurrent reports whether a head covers the horizon. One that does not is old, or its writer was restored: it may
-// have files that were deleted since, and whose tombstones are dropped.
+// isCurrent reports whether a head covers the horizon. If not, the head is old or its writer was restored from a
+// backup, and it may have files whose tombstones have been dropped. There are two exceptions.
 //
-// The horizon counts only as far as the writer is known to have seen it. Beyond that it was reached without the writer,
-// which is new, or send-only. Two such machines would otherwise wait for each other for ever.
+// The head has to cover the horizon only as far as its writer is known to have seen it. Any further part was reached
+// without that writer, because it is new or send-only. Two such machines would otherwise wait for each other forever.
 //
-// Of changes that no other machine has seen, the writer only has to know. If it still lacks them, both it and the store
-// have lost them, and no later head would have them. It does not claim to have seen them, so a machine that turns out
-// to have them can still prove their deletions.
+// For changes that no other machine has, it is enough that the head's horizon covers them. If the writer lacks them,
+// both it and the store have lost them, and no later head would have them. The head does not claim to have seen them,
+// so a machine that turns out to have them can still prove their deletions.
 func (k *knowledge) isCurrent(h *format.Head) bool {
 	due := k.dueOf(h.Name.Node)
 	return knownOf(h).Covers(due) && seen(h).Covers(due.Meet(k.keptByOthers(h.Name.Node)))
@@ -70,8 +74,9 @@ func (s *Store) passedOver() []merkle.NodeID {
 // knownOf returns the changes that the writer of a head had seen, or knew to be below the horizon.
 func knownOf(h *format.Head) merkle.Vector { return seen(h).Join(h.Horizon) }
 
-// keptByOthers returns what the machines other than writer have of the changes below the horizon. A machine has what
-// it has once seen, unless its head knows of those changes and lacks them. The store has only what its heads have.
+// keptByOthers returns a vector of the changes that the machines other than writer still have. A machine is assumed to
+// have all that it has once seen, unless its own head shows that it knows of those changes and lacks them. The store is
+// not counted, because it has only what the heads have.
 func (k *knowledge) keptByOthers(writer merkle.NodeID) (all merkle.Vector) {
 	for node, kept := range k.seenBy {
 		if h := k.heads[node]; h != nil && knownOf(h).Covers(k.dueOf(node)) {

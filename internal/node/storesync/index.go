@@ -10,6 +10,10 @@ import (
 	"resonate/merkle"
 )
 
+// This file maintains the index, which maps each block to a pack that has it. Uploads ask it which blocks to skip, and
+// plays where to read them. Adding packs is incremental. The index is rebuilt only when a pack leaves it, or becomes or
+// stops being suspect (damage.go).
+
 // keyOf returns the key of a block in the index: the hash of a content that has only this block. So most files need no
 // block list.
 func keyOf(b merkle.Block) merkle.Hash { return merkle.BlockList{b}.Root() }
@@ -27,10 +31,10 @@ type index struct {
 	packs   map[format.Name]bool    // the packs in it; true: suspect
 	adopted map[merkle.NodeID]*view // the packs of these writers come last, so no member drops its copy for theirs
 
-	grounds map[invalidation]bool // on which it was last built
-	loose   []*pack               // at the last reindex
+	invalidations map[invalidation]bool // those that applied at the last reindex
+	loose         []*pack               // the loose packs at the last reindex
 
-	gains, losses int // count the updates in which blocks may have come, and gone
+	gains, losses int // incremented when blocks may have been added, or removed
 }
 
 // offers reports whether a block need not be uploaded.
@@ -42,8 +46,8 @@ func (x *index) offers(key merkle.Hash) bool {
 // has reports whether a block can probably be read.
 func (x *index) has(key merkle.Hash) bool { return x.places[key].pack != nil }
 
-// update makes the index that of some packs. Of several places of a block it prefers one that is not suspect. In an
-// index that was empty, all machines then prefer the same one.
+// update makes the index cover exactly packs. If several packs have a block, it prefers one that is not suspect. When
+// it starts from an empty index, all machines choose the same pack, which a collection relies on to drop duplicates.
 func (x *index) update(packs []*pack, suspects map[format.Name]bool) {
 	kept := 0
 	for _, p := range packs {
@@ -58,7 +62,7 @@ func (x *index) update(packs []*pack, suspects map[format.Name]bool) {
 	x.add(packs, suspects)
 }
 
-// add adds those of some packs that the index does not have.
+// add adds the packs that are not in the index yet.
 func (x *index) add(packs []*pack, suspects map[format.Name]bool) {
 	packs = slices.DeleteFunc(packs, func(p *pack) bool { _, ok := x.packs[p.name]; return ok })
 	slices.SortFunc(packs, func(a, b *pack) int { return cmp.Or(x.rank(a)-x.rank(b), compareNames(a.name, b.name)) })
@@ -87,17 +91,18 @@ func compareNames(a, b format.Name) int {
 
 func compareIDs(a, b format.ID) int { return bytes.Compare(a[:], b[:]) }
 
-// An invalidation is a fact whose beginning or end may take packs out of the index, or change whether they are suspect.
+// An invalidation is a condition that affects which packs are in the index, or which are suspect. reindex has to look
+// at all packs whenever the set of invalidations changes.
 type invalidation struct {
-	kind groundKind
+	kind invalidationKind
 	base *format.Head // of a view
 	name format.Name  // of another object
 }
 
-type groundKind int
+type invalidationKind int
 
 const (
-	memberView groundKind = iota
+	memberView invalidationKind = iota
 	formerView
 	adoptedView
 	suspectObject
@@ -105,8 +110,8 @@ const (
 	withdrawnPack
 )
 
-// grounds returns all grounds that hold now.
-func (s *Store) grounds(suspects map[format.Name]bool) map[invalidation]bool {
+// invalidations returns the invalidations that apply now.
+func (s *Store) invalidations(suspects map[format.Name]bool) map[invalidation]bool {
 	all := make(map[invalidation]bool)
 	for _, v := range s.views {
 		all[invalidation{kind: memberView, base: v.base}] = true
@@ -131,23 +136,23 @@ func (s *Store) grounds(suspects map[format.Name]bool) map[invalidation]bool {
 	return all
 }
 
-// reindex updates the index after a change of the heads, of this machine's packs, or of what is known to be damaged.
-// While packs are only added, it does not look at the others.
+// reindex updates the index after a change of the heads, of this machine's packs, or of what is known to be damaged. If
+// packs were only added, it looks only at the new ones.
 func (s *Store) reindex() {
 	x, suspects := &s.index, s.suspects()
-	grounds, loose := s.grounds(suspects), slices.Collect(maps.Values(s.local.loose))
+	invalidations, loose := s.invalidations(suspects), slices.Collect(maps.Values(s.local.loose))
 	added := slices.Clone(loose)
 	for _, v := range s.allViews() {
 		added, v.unindexed = append(added, v.unindexed...), nil
 	}
 	isGone := func(p *pack) bool { return s.local.loose[p.name.ID] == nil && !s.own().names(p.name) }
-	if x.packs != nil && maps.Equal(grounds, x.grounds) && !slices.ContainsFunc(x.loose, isGone) {
+	if x.packs != nil && maps.Equal(invalidations, x.invalidations) && !slices.ContainsFunc(x.loose, isGone) {
 		x.add(slices.DeleteFunc(added, s.isUnusable), suspects)
 	} else {
 		x.adopted = s.adopted()
 		x.update(s.usablePacks())
 	}
-	x.grounds, x.loose = grounds, loose
+	x.invalidations, x.loose = invalidations, loose
 }
 
 // isUnusable reports whether a pack has failed, or is withdrawn.
@@ -155,7 +160,8 @@ func (s *Store) isUnusable(p *pack) bool {
 	return s.failed[p.name] != nil || p.name.Node == s.self && s.withdrawn[p.name.ID]
 }
 
-// usablePacks returns all packs that belong in the index, and a set with those that are suspect.
+// usablePacks returns all packs that belong in the index, and which of them are suspect. That includes the packs of a
+// removed writer that is not retired, because it can still delete them.
 func (s *Store) usablePacks() (packs []*pack, suspects map[format.Name]bool) {
 	packs = slices.Collect(maps.Values(s.offered()))
 	for _, v := range s.allViews() {
@@ -182,7 +188,8 @@ func (s *Store) offered() map[format.ID]*pack {
 	return packs
 }
 
-// offeredPack returns one pack of offered, or nil. This machine must have a head.
+// offeredPack returns the pack with that ID if this machine's next head offers it, and otherwise nil. This machine must
+// have a head.
 func (s *Store) offeredPack(id format.ID) *pack {
 	if s.withdrawn[id] {
 		return nil
@@ -209,7 +216,8 @@ func (s *Store) list(content merkle.Hash) merkle.BlockList {
 	return nil
 }
 
-// all reports whether a test holds for all blocks of an entry. It is false if they are not known.
+// all reports whether test is true for all blocks of e. It is true for an entry without content, and false if the list
+// of blocks is unknown.
 func (s *Store) all(e *merkle.Entry, test func(key merkle.Hash) bool) bool {
 	if !hasContent(e) || test(e.Content) {
 		return true

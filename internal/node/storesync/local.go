@@ -16,6 +16,9 @@ import (
 	"resonate/pkg/fs/durable"
 )
 
+// This file reads and writes what this machine keeps about the store in Options.Dir. docs/formats/store.md lists the
+// files.
+
 // The names in Options.Dir.
 const (
 	recordFile  = "record"   // a record, in JSON
@@ -102,7 +105,8 @@ func (l *local) noteIncomplete(incomplete bool) error {
 	return l.save()
 }
 
-// readLoose reads the notes of the loose packs. It removes those that it cannot use, whose packs are then orphans.
+// readLoose loads the files that describe the loose packs. It removes a file that it cannot parse, whose pack a
+// collection then deletes as an orphan.
 func (l *local) readLoose(self merkle.NodeID) error {
 	files, err := os.ReadDir(l.path(looseDir))
 	for _, f := range files {
@@ -119,7 +123,8 @@ func (l *local) readLoose(self merkle.NodeID) error {
 	return err
 }
 
-// noteLoose stores the note of a loose pack. Any goroutine may call it. The caller adds the pack to l.loose.
+// noteLoose writes the file that describes a loose pack. Any goroutine may call it. The caller adds the pack to
+// l.loose.
 func (l *local) noteLoose(p *pack) error {
 	data := p.blocks.Append(binary.AppendUvarint(nil, uint64(p.size)))
 	if err := durable.ReplaceFile(l.fileOf(looseDir, p.name.ID), data); err != nil {
@@ -128,7 +133,7 @@ func (l *local) noteLoose(p *pack) error {
 	return nil
 }
 
-// dropLoose forgets a loose pack. A note that stays is harmless: the next start checks it against a listing.
+// dropLoose forgets a loose pack. If its file cannot be removed, the next start checks the pack against a listing.
 func (l *local) dropLoose(id format.ID) {
 	delete(l.loose, id)
 	_ = os.Remove(l.fileOf(looseDir, id))

@@ -10,13 +10,18 @@ import (
 	"resonate/syncproto"
 )
 
-// followMoves shows the head as its writer will have it after the moves that it has not heard of. So an edit in the
-// head reaches the new name of its file. restore undoes that. It adds the paths that it changes to differing.
+// A head may have been written before its writer heard of a rename that the replica knows. A connected peer would
+// follow the rename first, but a head cannot. So this file applies such renames to the head's tree for the time of a
+// play (replay.go).
+
+// followMoves applies to the played tree the moves that the head's writer has not heard of, as that writer will later.
+// So an edit in the head reaches the new name of its file. It returns differing with the changed paths added. restore
+// undoes the moves.
 func (p *replay) followMoves(differing []string) []string {
 	lacksNote := func(path string) bool {
 		return reconcile.IsNotePath(path) && p.s.mirror.Kind(path) != 0 && p.differsAt(path)
 	}
-	if p.missing == 0 && !slices.ContainsFunc(differing, lacksNote) { // only a move or a stand-in can make a new misfit
+	if p.missing == 0 && !slices.ContainsFunc(differing, lacksNote) { // only a move or a stand-in can make a new mismatch
 		return differing
 	}
 	notes := p.unheardNotes()
@@ -25,9 +30,9 @@ func (p *replay) followMoves(differing []string) []string {
 	}
 	p.carry(notes)
 	differing = slices.AppendSeq(differing, maps.Keys(p.unmoved))
-	if misfits := p.matching(differing, p.isMisfit); len(misfits) > 0 {
-		p.hide(misfits)
-		p.withheld = misfits[0]
+	if mismatched := p.matching(differing, p.isMismatchedJournal); len(mismatched) > 0 {
+		p.hide(mismatched)
+		p.withheld = mismatched[0]
 	}
 	return differing
 }
@@ -42,7 +47,7 @@ func (p *replay) unheardNotes() []*reconcile.MoveNote {
 	})
 }
 
-// carry makes the moves of some notes in the tree.
+// carry applies the moves of notes to the played tree, and saves the entries that it replaces in p.unmoved.
 func (p *replay) carry(notes []*reconcile.MoveNote) {
 	p.unmoved = make(map[string]*merkle.Entry)
 	writer := reconcile.Follower{Self: p.head.Name.Node, Tree: p.tree, Notes: reconcile.NotesOf(p.tree), Seen: seen(p.head)}

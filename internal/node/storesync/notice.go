@@ -11,10 +11,12 @@ import (
 	"resonate/merkle"
 )
 
-// After a store is copied to another address, the machines at the old one would sync only with each other. So a machine
-// that changes its address leaves a notice at the old one: an empty object beside the heads, which costs no request to
-// find. It deletes its notice wherever it sees one, because both addresses may lead to the same objects. A notice is
-// not signed. It names no address, and only causes a warning.
+// After a store is copied to another address, the machines at the old one would silently sync only with each other. So
+// a machine that changes its address leaves a notice at the old one, and the others show a warning. A notice is an
+// empty object beside the heads, which costs no extra request to find.
+//
+// A machine deletes its own notice wherever it sees one, because both addresses may lead to the same objects. A notice
+// is not signed, so it names no address, and has no effect but the warning.
 
 const noticePrefix = format.HeadsDir + "/moved."
 

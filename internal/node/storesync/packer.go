@@ -9,6 +9,8 @@ import (
 	"resonate/merkle"
 )
 
+// This file fills packs with blocks, and uploads them in the background. upload.go and collect.go choose the blocks.
+
 // parallelPacks is how many packs are uploaded at once, or downloaded. One is sealed at a time, while the next one is
 // filled. More would cost much memory.
 const parallelPacks = 2
@@ -23,11 +25,11 @@ type packer struct {
 	s       *Store
 	filling *format.Pack
 	spare   chan *format.Pack    // the other buffer, unless it is being sealed
-	added   map[merkle.Hash]bool // keys, until the index has them
-	stored  []*pack              // that the index does not have yet
+	added   map[merkle.Hash]bool // the keys of the added blocks that are not in the index yet
+	stored  []*pack              // the uploaded packs that are not in the index yet
 	results chan uploaded
 	running int
-	err     error // the first
+	err     error // the first error
 }
 
 // uploaded is the result of uploading a pack.
@@ -101,7 +103,7 @@ func (p *packer) receive(r uploaded) {
 	}
 }
 
-// close uploads the rest, and waits for all uploads. It, or abort, must be called.
+// close uploads the last pack, waits for all uploads, and updates the index. Each packer must be closed or aborted.
 func (p *packer) close() error {
 	if p.filling.Size() > 0 {
 		p.send()
@@ -137,13 +139,13 @@ func (p *packer) settle() {
 	p.s.reindex()
 }
 
-// restartBulk cancels the packs that are under way.
+// restartBulk cancels the uploads of s.bulk, and replaces it by a new packer.
 func (s *Store) restartBulk(ctx context.Context) {
 	s.bulk.abort()
 	s.bulk = s.newPacker(ctx)
 }
 
-// put seals a pack, uploads it, and notes it on disk. It has a goroutine of its own.
+// put seals a pack, uploads it, and records it on disk as a loose pack. It runs on its own goroutine.
 func (p *packer) put(full *format.Pack) (*pack, error) {
 	s, name := p.s, format.PackName(p.s.self, format.NewID())
 	sealed, err := s.o.Keys.SealPack(name, full)

@@ -12,14 +12,15 @@ import (
 	"resonate/pkg/timers"
 )
 
-// A play reads the index and a view, so no head can be written or read while it runs. But packs can be uploaded beside
-// it, and it is interrupted when a head is due.
+// This file keeps a long download from delaying this machine's changes (see preempt.go). A play reads the index and a
+// view, so no head can be written or read while it runs. But packs can be uploaded in parallel, and the play is
+// interrupted when a head has to be written.
 
 // shortPlay is how long the plays may delay a Flush.
 const shortPlay = 250 * time.Millisecond
 
-// mayWriteEarly reports whether this machine may write a head before it has read the others. It may not if the store
-// has changes that it has lost, as by the restore of a backup. mine is what the replica has seen.
+// mayWriteEarly reports whether this machine may write a head before it has played the others. It must not if the store
+// has changes that the replica has lost, as after the restore of a backup. mine is what the replica has seen.
 func (s *Store) mayWriteEarly(mine merkle.Vector) bool {
 	own := s.own()
 	if own == nil || s.stopped() != nil || !mine.Covers(seen(own.head)) {
@@ -38,7 +39,8 @@ func (s *Store) mayWriteEarly(mine merkle.Vector) bool {
 	return true
 }
 
-// newRules returns the rule files that the play brings. They may keep files of this machine out of the store.
+// newRules returns the ignore files that the play brings to the replica. They have to be applied before an upload,
+// because they may exclude files of this machine.
 func (p *replay) newRules(differing []string) map[string]*merkle.Entry {
 	rules := make(map[string]*merkle.Entry)
 	for _, path := range differing {
@@ -49,9 +51,9 @@ func (p *replay) newRules(differing []string) map[string]*merkle.Entry {
 	return rules
 }
 
-// accompany uploads beside the play. It returns when the play is to be interrupted, or ctx has ended. Meanwhile it owns
-// the state of the Store, except for the index and the views.
-func (p *replay) accompany(ctx context.Context) {
+// uploadAlongside runs in parallel with the play, and continues an unfinished upload. It returns when the play is to be
+// interrupted, or ctx has ended. While it runs, it owns the state of the Store, except for the index and the views.
+func (p *replay) uploadAlongside(ctx context.Context) {
 	s := p.s
 	for !p.mayInterrupt(ctx) {
 		if timers.Sleep(ctx, shortPlay) != nil {
@@ -76,12 +78,13 @@ func (p *replay) accompany(ctx context.Context) {
 	}
 }
 
-// hasReadLong reports whether the plays have had the time that most of them need.
+// hasReadLong reports whether the plays of this round have run for longer than most plays need.
 func (s *Store) hasReadLong() bool {
 	return time.Since(s.readingSince) >= max(s.o.Quiet/5, time.Second)
 }
 
-// mayInterrupt reports whether the plays have had their time, and the new rules have arrived.
+// mayInterrupt reports whether the play has run for its minimum time, and the replica has applied the ignore files that
+// it brings. A Flush shortens the time, and waits for those files only before this machine's first upload.
 func (p *replay) mayInterrupt(ctx context.Context) bool {
 	s := p.s
 	switch isFirstUpload := len(s.own().head.Segments) == 0; {
@@ -104,7 +107,8 @@ func (s *Store) hasNewHeads(ctx context.Context) bool {
 	return err == nil && !slices.Equal(listed, s.listed)
 }
 
-// uploadAhead continues a long upload for the next write, and reports whether that is due. A failure is left to it.
+// uploadAhead continues an unfinished upload for one time slice. It reports whether a write should follow: because
+// there are new packs or block lists for a head, or because of an error, which the write then handles.
 func (s *Store) uploadAhead(ctx context.Context) bool {
 	paths := slices.DeleteFunc(s.withoutIgnored(s.due), func(path string) bool { return !hasContent(s.mirror.Get(path)) })
 	defer s.showUpload(paths)()
@@ -113,7 +117,8 @@ func (s *Store) uploadAhead(ctx context.Context) bool {
 	return err != nil || len(s.bulk.stored)+len(s.listsAhead) > 0
 }
 
-// read plays what is due. If that is interrupted, it sets s.interrupted and returns nil.
+// read plays the heads that are due, and then verifies the suspect packs. If it is interrupted, it sets s.interrupted
+// and returns nil. During a Flush it does not resume an interrupted play.
 func (s *Store) read(ctx context.Context, retry bool) (err error) {
 	if !s.interrupted || !s.isFlushing() {
 		if err = s.playAll(ctx, retry); err == nil {

@@ -14,7 +14,10 @@ import (
 	"resonate/merkle"
 )
 
-// showPending shows the paths of the mirror whose changes the store lacks.
+// This file computes which changes the store lacks, for the status, when no write does: after a failure, or while the
+// Store is not running.
+
+// showPending sets the paths that the status lists as not uploaded, and returns their number and size.
 func (s *Store) showPending(paths []string) (left Amount) {
 	for _, path := range paths {
 		left.add(s.mirror.Get(path))
@@ -26,14 +29,15 @@ func (s *Store) showPending(paths []string) (left Amount) {
 	return left
 }
 
-// isNews reports whether the mirror's difference from a stored tree at a path needs a head. The tombstones that the
-// horizon covers are never played, so they can stay until the next change.
+// isNews reports whether a path at which the mirror differs from the stored tree is a reason to write a head. A dropped
+// tombstone is not: it is never played, so it can stay in the store until the next change.
 func (s *Store) isNews(stored *merkle.Tree, path string, horizon merkle.Vector) bool {
 	old := stored.Get(path)
 	return s.mirror.Get(path) != nil || old.Live() || !horizon.Covers(old.Version.Vector)
 }
 
-// assess finds out what the store lacks, where no write does. It goes by the last listing, or else by the cached head.
+// assess updates the status with what the store lacks, without a request. It compares the mirror with this machine's
+// head as of the last listing, or with the cached head if there has been no listing.
 func (s *Store) assess(ctx context.Context) {
 	root, _, err := s.o.Replica.Export(ctx, &s.mirror)
 	if err != nil {

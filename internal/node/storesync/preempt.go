@@ -10,18 +10,22 @@ import (
 	"resonate/merkle"
 )
 
-// Long work gives way to this machine's changes. A play or an upload is interrupted for a head, while the packs that
-// are under way go on. So an interruption wastes no traffic, except for a Flush, which clears the line.
+// A user may save a file and close the laptop while a long download or upload runs. So this file lets this machine's
+// changes interrupt long work. watchChanges raises the signal interrupt, the play or upload returns early, a head is
+// written, and the work resumes.
+//
+// The packs that are being transferred continue meanwhile, so an interruption wastes no traffic. Only a Flush cancels
+// them, to free the bandwidth.
 
-// errInterrupted ends work that is to be continued.
+// errInterrupted is returned by work that was interrupted, and has to be resumed.
 var errInterrupted = errors.New("interrupted for more urgent work")
 
 // preemption is how other goroutines ask the goroutine of Run for a head.
 type preemption struct {
-	interrupt signal        // ends long work
-	edited    signal        // ends the rest between two rounds
+	interrupt signal        // interrupts a long play, upload or check
+	edited    signal        // ends the wait between two rounds
 	wanted    atomic.Uint64 // the stamp of this node's last change that is due for upload
-	exported  atomic.Uint64 // and of the last one that a write has begun with
+	exported  atomic.Uint64 // the stamp of the last change that a write has started to upload
 	flushes   atomic.Int32  // calls of Flush in progress
 	slept     atomic.Bool   // the machine has slept since the last round began
 
@@ -53,7 +57,7 @@ type canceller struct {
 	cancel atomic.Pointer[context.CancelCauseFunc]
 }
 
-// run returns errInterrupted if trip has made do fail.
+// run calls do with a context that interrupt cancels. It returns errInterrupted if do has failed after that.
 func (b *canceller) run(ctx context.Context, do func(context.Context) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -65,26 +69,26 @@ func (b *canceller) run(ctx context.Context, do func(context.Context) error) err
 	return err
 }
 
-func (b *canceller) trip() {
+func (b *canceller) interrupt() {
 	if cancel := b.cancel.Load(); cancel != nil {
 		(*cancel)(errInterrupted)
 	}
 }
 
-// isFlushing reports whether the machine is about to stop or to sleep.
+// isFlushing reports whether a call of Flush is in progress, as before the machine stops or sleeps.
 func (u *preemption) isFlushing() bool { return u.flushes.Load() > 0 }
 
-// overdue reports whether a change is due that no write has begun with.
+// overdue reports whether a change is due for upload, and no write has started to upload it.
 func (u *preemption) overdue() bool { return u.wanted.Load() > u.exported.Load() }
 
-// want makes this node's changes up to a stamp due.
+// want marks this node's changes up to stamp as due for upload, and interrupts long work if they are overdue.
 func (u *preemption) want(stamp merkle.Stamp) {
 	if u.wanted.Store(uint64(stamp)); u.overdue() {
 		u.interrupt.raise()
 	}
 }
 
-// maintain runs work that a Flush cancels.
+// maintain runs background work, such as a collection. It returns errInterrupted if a Flush is in progress or begins.
 func (u *preemption) maintain(ctx context.Context, do func(context.Context) error) error {
 	return u.thisMaintenance.run(ctx, func(ctx context.Context) error {
 		if u.isFlushing() {
@@ -100,11 +104,12 @@ func (s *Store) hasNewChanges(ctx context.Context) bool {
 	return err == nil && uint64(stamp) > s.exported.Load()
 }
 
-// watchChanges makes this node's changes due whenever it has made none for a while. The changes of direct peers wait
-// for the poll: their authors are probably uploading them.
+// watchChanges marks this node's changes as due whenever it has made none for a while. Changes that came from connected
+// peers wait for the next poll, because their authors are probably uploading them.
 //
-// A machine may lose its network without warning, so a single save is due after a short pause. If more changes follow,
-// that upload was needless. Work is then gathered, until it is a single save again or has rested for a poll.
+// A machine may lose its network without warning, so a single save is due after a tenth of Options.Quiet. If more
+// changes follow, the user is working steadily. Changes are then due only after the whole of Options.Quiet, until there
+// is a single save again, or a poll passes without a change.
 func (s *Store) watchChanges(ctx context.Context) {
 	short := s.o.Quiet / 10
 	stamp, err := s.o.Replica.AwaitQuiet(ctx, 0, short) // those of an earlier run, and of the first scan
@@ -129,21 +134,22 @@ func (s *Store) makeDue(stamp merkle.Stamp) {
 	s.edited.raise()
 }
 
-// watchSleeps begins a round after each sleep. It ends the old one, whose requests would wait for their time-out. But a
-// process that was only stalled, so that its monotonic clock went on, keeps its transfers.
+// watchSleeps starts a round each time the machine wakes up. After a real suspend it also cancels the current round,
+// whose requests would hang on dead connections until their timeout. A process that was only stalled keeps its
+// transfers: its monotonic clock has kept pace with the wall clock.
 func (s *Store) watchSleeps(ctx context.Context) {
 	for since := time.Now(); s.o.Replica.AwaitWaking(ctx) == nil; since = time.Now() {
 		now := time.Now()
 		if suspended := now.Round(0).Sub(since.Round(0)) - now.Sub(since); suspended > time.Second {
 			s.slept.Store(true)
-			s.thisRound.trip()
+			s.thisRound.interrupt()
 		}
 		s.Wake()
 	}
 }
 
-// wantNext makes the next change due at once, until the result is called. On a busy machine, the last save may be
-// published only after a Flush has begun.
+// wantNext marks this node's next change as due as soon as it is published, until stop is called. On a busy machine,
+// the last save may be published only after a Flush has begun.
 func (s *Store) wantNext(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var watching sync.WaitGroup

@@ -160,7 +160,7 @@ func TestLatePackIsNotUploadedAgain(t *testing.T) {
 			b, a := w.join("b"), w.join("a", "d/f=one")
 			name := w.names("packs")[0]
 			whole := w.objects.Bytes(name)
-			spoilers[how](w.objects, name)
+			damageKinds[how](w.objects, name)
 			b.sync()
 			w.objects.Set(name, whole)
 			for range 2 {

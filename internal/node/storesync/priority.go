@@ -9,15 +9,16 @@ import (
 	"resonate/merkle"
 )
 
-// Small changes overtake a long upload: they get a pack of their own beside those that are under way, and a head.
+// This file lets small changes overtake a long upload (see preempt.go). They go into an express pack, which is uploaded
+// in parallel with the running ones, and a head follows at once.
 
 const (
-	minExpress = 256 << 10 // bytes of such a pack that any line has time for
-	tinyChange = 64 << 10  // bytes of a change that is preferred to later ones
-	longUpload = 8         // an upload is long if it would fill that many such packs
+	minExpress = 256 << 10 // the least size of an express upload, even on a slow line
+	tinyChange = 64 << 10  // changes of up to this many bytes are preferred
+	longUpload = 8         // an upload is long if it exceeds this many times expressSize
 )
 
-// expressSize returns how many bytes may overtake: what takes about a second.
+// expressSize returns the most bytes for an express upload: about as many as take one second.
 func (s *Store) expressSize() int64 { return min(max(int64(s.rate), minExpress), format.MaxPack) }
 
 // A candidate is a file that may overtake.
@@ -28,8 +29,9 @@ type candidate struct {
 	mtime int64
 }
 
-// chooseExpress returns those of paths that go first: the ones that have changed since the last head, the tiny ones,
-// and the latest. Unless a head is urgent, only the first kind counts.
+// chooseExpress returns the paths for an express upload, up to expressSize. It prefers files that have changed since
+// the last head, then tiny changes, and then recent ones. Files that the last head already has as incomplete are
+// included only if s.urgent is set.
 func (s *Store) chooseExpress(paths []string) (chosen []string) {
 	var all []candidate
 	room := s.expressSize()

@@ -11,9 +11,13 @@ import (
 	"resonate/merkle"
 )
 
-// A removed machine still has the data key. So a machine that learns of the removal of a writer uploads nothing more,
-// until the user says that the removed one was only retired. While a writer is suspended, it is still a member, whose
-// heads would count. So the store is then not read either.
+// This file decides when a machine stops using the store. A removed machine still has the data key, and could read all
+// later uploads. So a machine that learns of the removal of a writer writes one last head, which passes on the removal,
+// fetches what is left, and uploads nothing more. It continues only if the user runs "store resume" to say that the
+// removed machine was retired, not stolen.
+//
+// A suspended writer is still a member, whose heads would be accepted. So during a suspension the store is not read
+// either.
 
 // A stop is the reason why this machine no longer uses the store.
 type stop struct{ Problem }
@@ -81,7 +85,8 @@ func (s *Store) stopped() error {
 	return nil
 }
 
-// owesNoHead reports whether a machine that has stopped owes the others no head.
+// owesNoHead reports whether a machine that has stopped need not write a last head: it has written one with the current
+// members, or it has no removal to pass on.
 func (s *Store) owesNoHead() bool {
 	set := s.o.Replica.Members()
 	if self, _ := set.Member(members.ID(s.self)); s.cloned || self.Forgotten && self.ForgottenBy != self.ID {
@@ -146,7 +151,8 @@ func (s *Store) playLast(ctx context.Context, retry bool) error {
 	return err
 }
 
-// accept has the Store go on with the removals, and the heads, that there are now.
+// accept implements Resume. It marks all removed writers as retired, accepts the heads that are missing or older than
+// before, and ends a stop because of a clone.
 func (s *Store) accept(ctx context.Context) error {
 	if s.cloned {
 		s.cloned, s.started = false, false

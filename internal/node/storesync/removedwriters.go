@@ -13,23 +13,29 @@ import (
 	"resonate/merkle"
 )
 
-// A removed machine may have uploaded work that nobody has fetched. It can also still write, with any date. So its head
-// counts only if it is final: a member has found it right after removing the machine, or at a resume, and it is dated
-// before the removal. Members name the final heads in their own, by their hashes. The blocks of any head of a removed
-// writer are of use, because they are verified. They count as offered only once it is retired: see retired.go.
+// This file decides which uploads of a removed machine are accepted. It may have uploaded work that nobody has fetched,
+// which must not be lost. But it can also still write heads, with any date.
+//
+// So its head is played only if it is final: a member has found it right after removing the machine, or at a resume,
+// and it is dated before the removal. Members list the hashes of the final heads in their own heads. Blocks are read
+// from any head of a removed writer, because they are verified by their hashes. They count as offered only once the
+// writer is retired: see retired.go.
+//
+// Names with "former" refer to removed writers.
 
 // A removedWriter is the newest head of a removed writer.
 type removedWriter struct {
 	name  format.Name
 	hash  merkle.Hash // of the stored object
-	view  *view       // nil: it is damaged
-	early bool        // it is dated before the removal
+	view  *view       // nil if the head or a segment is damaged
+	early bool        // the head is dated before the removal of its writer
 
-	// Each round asks about the whole head. These have the few paths and records that can still be in the answers.
-	unrecorded   []format.Earlier      // the records that the members lacked
-	comparedWith map[*format.Head]bool // the bases of their views at that time
+	// Each round needs the records and the files of this head that the members lack. The following fields cache the
+	// last results, so that a round checks only those again.
+	unrecorded   []format.Earlier
+	comparedWith map[*format.Head]bool // the bases of the members' views when unrecorded was computed
 	unoffered    []string              // the files with a block that was not offered
-	losses       int                   // of the index at that time; 0: they were not looked for yet
+	losses       int                   // index.losses when unoffered was computed; 0 before that
 }
 
 // formerViews returns the views of the removed writers' heads.
@@ -42,8 +48,9 @@ func (s *Store) formerViews() (list []*view) {
 	return list
 }
 
-// readFormers reads the new heads of removed writers. A head that fails is tried at the next listing: a removed machine
-// must not be able to stop the rounds. A retired one does, since all that is in its packs would be uploaded again.
+// readFormers reads the new heads of removed writers. A failure is ignored, and retried at the next listing, because a
+// removed machine must not be able to stop the rounds. Only for a retired writer is the error returned: without its
+// head, all blocks in its packs would be uploaded again.
 func (s *Store) readFormers(ctx context.Context) error {
 	maps.DeleteFunc(s.formers, func(n merkle.NodeID, f *removedWriter) bool { return f.name != s.newest[n] })
 	for _, node := range merkle.SortedNodes(s.newest) {
@@ -91,7 +98,7 @@ func (s *Store) settleRemovals(listed bool) (changed bool) {
 	return changed
 }
 
-// makeFinal has the head of a removed writer count, if it is dated before the removal.
+// makeFinal marks the current head of a removed writer as final, if it is dated before the removal.
 func (s *Store) makeFinal(node merkle.NodeID) {
 	if f := s.formers[node]; f != nil && f.early {
 		s.local.Final[node.String()] = f.hash[:]
@@ -142,8 +149,8 @@ func (s *Store) playFinal(ctx context.Context, retry bool) error {
 	return nil
 }
 
-// noteUnfetched finds the versions in a head that the replica has never had. Those that a play has left out for lack
-// of content do not count, if all heads could be read: nobody will upload it.
+// noteUnfetched sets v.unfetched to the paths whose versions in v the replica has never had. It skips those that a play
+// has left out for lack of content, provided that all heads could be read, because nobody will upload that content.
 func (s *Store) noteUnfetched(ctx context.Context, v *view) error {
 	root, err := s.exportLatest(ctx)
 	if err != nil {
@@ -163,7 +170,8 @@ func (s *Store) noteUnfetched(ctx context.Context, v *view) error {
 	return nil
 }
 
-// isSpent reports whether the head of a removed writer has nothing that may still count.
+// isSpent reports whether the head of a removed writer has no version left that could still be accepted. Only then may
+// its head, segments and packs be deleted.
 func (s *Store) isSpent(node merkle.NodeID) bool {
 	f := s.formers[node]
 	if f == nil {

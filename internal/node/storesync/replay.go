@@ -18,27 +18,36 @@ import (
 	"resonate/syncproto"
 )
 
+// This file decides which heads are played, and what each play shows to the replica. session.go then runs the play.
+//
+// A play must never announce a file whose content the store cannot supply, or the replica would wait for it in vain. So
+// prepare edits the view's tree in place: it hides such files and the expired tombstones, shows stand-ins
+// (fallbackversions.go), and applies renames (moves.go). restore undoes those edits after the play.
+//
+// The absence of a hidden file must not be taken for its deletion. So a play that hides files claims to have seen
+// nothing (replay.seen is nil).
+
 // replayState is the state of this machine as a reader.
 type replayState struct {
 	downloads    *downloads // nil unless a play runs or is interrupted
 	readingSince time.Time  // when playAll last began
-	interrupted  bool       // it has not finished
+	interrupted  bool       // the last playAll was interrupted, and has to continue
 	consulted    bool       // a replica that is joining has set its outdated files aside
 
 	refused map[format.Name]error // the packs that the plays go without: see unreadablepacks.go
-	reread  backoff               // of those, and of the late ones
+	reread  backoff               // when to retry the refused packs, and those that may arrive late
 	sound   map[string]time.Time  // when this machine has read the packs that others could not, by name
 }
 
-// An outcome is what came of playing a head.
+// An outcome is the result of the last play of a head.
 type outcome struct {
 	tried   bool
 	applied bool   // the replica has all that the play has shown
 	missing int    // files that were left out, because their contents are not in the store
-	example string // one of them
+	example string // the path of one missing file
 	partial bool   // files were left out, as missing or as withheld
 	lacked  bool   // some content was not in the store, although the replica may have had it
-	gains   int    // of the index, at that time
+	gains   int    // index.gains at the time of the play
 
 	hidden map[string]*merkle.Entry // all that was left out; nil if some of it is only refused
 }
@@ -123,7 +132,7 @@ func (s *Store) playHead(ctx context.Context, v *view) error {
 			s.reindex()
 		}
 		if err != nil {
-			if err = s.setAside(ctx, err); err == nil {
+			if err = s.skipFailedPack(ctx, err); err == nil {
 				continue
 			}
 		}
@@ -156,9 +165,9 @@ type replay struct {
 	withheld string // one of the withheld files that are left out. They do not count as missing
 	feeds    bool   // new directories are announced with the contents of their small files
 
-	yields bool                     // it can be interrupted for a head
+	yields bool                     // the play may be interrupted so that a head can be written
 	rules  map[string]*merkle.Entry // the rule files that have to arrive first
-	notes  []*reconcile.MoveNote    // that the replica lacks, in their order
+	notes  []*reconcile.MoveNote    // the notes of moves that the replica lacks, sorted
 
 	*knowledge
 	reported map[merkle.NodeID]merkle.Vector // what each member has seen, by the heads alone
@@ -166,8 +175,8 @@ type replay struct {
 	seen     merkle.Vector                   // what the tree is said to include. nil: it proves no deletion
 }
 
-// prepare decides what of a head is shown. Of one that is not current only the knowledge is passed on. Its writer
-// replaces it in its next round.
+// prepare decides what the play of v shows. If the head is not current (horizon.go), the play shows an empty tree, and
+// only passes on what the members have seen. The head's writer replaces it in its next round.
 func (s *Store) prepare(ctx context.Context, v *view) (*replay, error) {
 	root, err := s.exportLatest(ctx)
 	if err != nil {
@@ -193,8 +202,9 @@ func (s *Store) prepare(ctx context.Context, v *view) (*replay, error) {
 	return p, nil
 }
 
-// arrange turns the tree of v into the one that is shown. It returns at least the paths at which that differs from the
-// mirror. A version that the mirror has needs no content and changes no file, so the others are not looked at.
+// arrange edits the tree of v into the one that is shown. It returns at least the paths at which the result differs
+// from the mirror. It looks only at differing paths, because a version that the mirror has needs no content and changes
+// no file.
 func (p *replay) arrange(v *view) (differing []string) {
 	differing = slices.Collect(p.tree.Differences(&p.s.mirror))
 	p.leaveOut(v, differing)
@@ -211,7 +221,8 @@ func (p *replay) differsAt(path string) bool {
 // isPartial reports whether files are left out. Their absence must not pass for a deletion.
 func (p *replay) isPartial() bool { return p.missing > 0 || p.withheld != "" }
 
-// broughtRule reports whether a file that was left out is ignored by now, so that it need not be.
+// broughtRule reports whether the replica no longer needs the content of a file that the play has left out, as after
+// the play has brought an ignore rule for it. A repeated play can then show that file.
 func (p *replay) broughtRule() bool {
 	return p.isPartial() && p.s.o.Replica.NeedsNoContent(cmp.Or(p.example, p.withheld))
 }
@@ -231,11 +242,13 @@ func (s *Store) supersedes(path string, e *merkle.Entry) bool {
 	return mine != nil && mine.Version.Vector.Covers(e.Version.Vector)
 }
 
-// trustsOwn reports whether this machine's head may show the replica that it has all of its own changes. After a start
-// the machine may have been restored from a backup, and a head that the store has lost may be the only one to show it.
+// trustsOwn reports whether the play of this machine's head may confirm to the replica that it has all of its own
+// changes. The machine may have been restored from a backup, and a head that is now broken or missing may be the only
+// evidence of that. So it takes either all heads, or one that was applied completely since the start.
 func (s *Store) trustsOwn() bool { return s.caughtUp || len(s.broken)+len(s.older()) == 0 }
 
-// wantsAll reports whether this machine stores every file, so that none is downloaded in vain.
+// wantsAll reports whether this machine stores every file: it has no ignore patterns of its own, and has selected
+// everything. Only then does a feed download no file in vain.
 func (s *Store) wantsAll(ctx context.Context) bool {
 	patterns, unusable := s.o.Replica.Ignored(ctx)
 	selection, err := s.o.Replica.Selection(ctx, "")
@@ -255,7 +268,7 @@ func (p *replay) leaveOut(v *view, differing []string) {
 		return e.Live() && !s.all(e, s.isReadable) && !s.supersedes(path, e) && !s.o.Replica.NeedsNoContent(path) && !contents()(e.Content)
 	}
 	units := make(map[appfiles.Unit]bool) // of the withheld files
-	var misfits []string
+	var mismatched []string
 	for _, path := range differing {
 		e := p.tree.Get(path)
 		if e == nil {
@@ -263,8 +276,8 @@ func (p *replay) leaveOut(v *view, differing []string) {
 		}
 		p.feeds = p.feeds && (e.Live() || !s.mirror.Get(path).Live())
 		switch {
-		case p.isMisfit(path, e):
-			p.withheld, misfits = path, append(misfits, path)
+		case p.isMismatchedJournal(path, e):
+			p.withheld, mismatched = path, append(mismatched, path)
 		case !isMissing(path, e):
 		case v.withheld[path]:
 			p.withheld, units[appfiles.Named(path)] = path, true
@@ -283,13 +296,14 @@ func (p *replay) leaveOut(v *view, differing []string) {
 		p.leaveOutUnits(missing)
 		expired = slices.AppendSeq(expired, maps.Keys(v.standIns.entries))
 	}
-	p.hide(misfits)
+	p.hide(mismatched)
 	p.hide(p.matching(expired, p.isExpired))
 }
 
-// isMisfit reports whether e is a journal whose writer lacked a change of the database that the replica has. SQLite
-// would apply it to the wrong content. That writer resolves the conflict, and its next head has the result.
-func (p *replay) isMisfit(path string, e *merkle.Entry) bool {
+// isMismatchedJournal reports whether e is a database's journal whose writer lacked a change of the database that the replica has.
+// SQLite would apply the journal to the wrong content, so the play hides it. Its writer resolves the conflict later,
+// and stores the result in its next head.
+func (p *replay) isMismatchedJournal(path string, e *merkle.Entry) bool {
 	u, role := appfiles.Of(path, appfiles.ByName)
 	if role != appfiles.Journal || !e.Live() || p.s.supersedes(path, e) || p.s.o.Replica.Ignores(path) {
 		return false
@@ -342,6 +356,7 @@ func (p *replay) hide(paths []string) {
 	}
 }
 
+// restore undoes all edits of the view's tree that were made for this play.
 func (p *replay) restore() {
 	for path, e := range p.unmoved {
 		if e == nil {
@@ -358,7 +373,8 @@ func (p *replay) restore() {
 // errOvertaken ends a play whose head is no longer current.
 var errOvertaken = errors.New("the horizon has passed the head")
 
-// follow follows the replica's horizon.
+// follow adopts the replica's horizon if that has advanced during the play, and hides the tombstones that it covers. It
+// returns errOvertaken if the head is then no longer current.
 func (p *replay) follow(root *syncproto.Root) error {
 	if p.horizon.Covers(root.Horizon) {
 		return nil
@@ -370,7 +386,7 @@ func (p *replay) follow(root *syncproto.Root) error {
 	return nil
 }
 
-// leftOut returns the most files that were left out of a head.
+// leftOut returns the greatest number of missing files in the last play of any head.
 func (s *Store) leftOut() (most int) {
 	for _, v := range s.views {
 		most = max(most, v.missing)

@@ -11,9 +11,10 @@ import (
 	"resonate/merkle"
 )
 
-// A removed writer is retired once the user has resumed. Its packs are then adopted: they count as offered, and its
-// head stays in the store as their list. When most of their blocks are no longer needed, a collection copies the rest
-// and deletes the head. An earlier release instead uploads all again, and then deletes the retired writer's objects.
+// A removed writer is retired once the user has run "store resume" (removal.go). Its packs are then adopted, so that
+// their blocks need not be uploaded again: they count as offered, and its head stays in the store as their list. When
+// most of their blocks are no longer needed, a collection copies the rest and deletes the head. A machine with an
+// earlier release instead uploads all again, and then deletes the retired writer's objects.
 
 func (s *Store) isRetired(node merkle.NodeID) bool {
 	return slices.Contains(s.local.Retired, node.String())
@@ -42,7 +43,8 @@ func (s *Store) offering() map[merkle.NodeID]*view {
 	return views
 }
 
-// inheritRetired spares a new machine the decisions that the user has taken on another.
+// inheritRetired marks a removed writer as retired if another member's head shows that the user has resumed there. So a
+// new machine does not stop because of an old removal.
 func (s *Store) inheritRetired() {
 	for _, node := range s.removedWriters() {
 		if slices.ContainsFunc(s.signed(), func(h *format.Head) bool { return s.hasResumed(h, node) }) {
@@ -107,7 +109,8 @@ func (s *Store) dissolve(ctx context.Context, node merkle.NodeID, packs []*pack)
 	return err
 }
 
-// takeOver has this machine's head offer the blocks that are in use in some packs. It reports whether it got them all.
+// takeOver copies the needed blocks of packs into packs of this machine, and writes a head that offers them. It reports
+// whether all were copied, and all heads are known.
 func (s *Store) takeOver(ctx context.Context, packs []*pack) (whole bool, _ error) {
 	copied, err := s.copyNeeded(ctx, packs, s.needs())
 	if s.reindex(); err == nil {

@@ -7,8 +7,9 @@ import (
 	"resonate/internal/store/storehistory"
 )
 
-// Every few heads, a writer joins its last segments. The joined one has a record for each subject of those that it
-// replaces. So it can be applied on top of them, and the segments before them need not be read again.
+// This file lets a view follow its writer's next head without reading all segments again. Every few heads, a writer
+// merges its last segments into one (segments.go). The merged segment has a record for everything that the replaced
+// ones had. So it can be applied on top of them, and the segments before them need not be read again.
 
 // subjects is a set of what records are about: paths, contents, pack IDs and the keys of earlier versions.
 type subjects map[any]bool
@@ -40,9 +41,9 @@ func (all subjects) remove(segment *format.Segment) {
 	}
 }
 
-// rewind prepares v, which may be nil, for the segments of its writer's next head. It returns how many of those v has,
-// and the subjects of the segments that next no longer has. v is right only if the other segments set all of these
-// again. If ok is false, v is of no use.
+// rewind prepares v, which may be nil, for the segments of its writer's next head. kept is how many leading segments
+// the two heads share. stale has the subjects of the other segments of v: the view is correct only if the new segments
+// set all of them again. If ok is false, the caller has to build a new view.
 func (r reader) rewind(v *view, next *format.Head) (kept int, stale subjects, ok bool) {
 	if v == nil {
 		return 0, nil, false

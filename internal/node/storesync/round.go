@@ -10,6 +10,9 @@ import (
 	"resonate/internal/store/backend"
 )
 
+// This file runs the rounds that doc.go describes. A round calls exchange, which repeats step, a play and a write,
+// until nothing is left to write. It then collects garbage if that is due.
+
 // What has failed is tried again after at most retryPolls polls. Garbage is collected after collectPolls, and if that
 // fails, after recollectPolls.
 const (
@@ -18,7 +21,8 @@ const (
 	recollectPolls = 60
 )
 
-// round exchanges changes with the store, and collects garbage when that is due. At rest it makes one request.
+// round exchanges changes with the store, and collects garbage when that is due. If nothing has changed, its only
+// request is the listing of the heads.
 func (s *Store) round(ctx context.Context) error {
 	_, waiting, err := s.o.Replica.Export(ctx, nil)
 	if errors.Is(err, control.ErrPaused) {
@@ -158,7 +162,8 @@ func (s *Store) step(ctx context.Context, first, retry bool) (wrote bool, err er
 	return wrote, err
 }
 
-// tryWriting calls write, unless the store has refused that a moment ago: each try would send whole packs in vain.
+// tryWriting calls write, and schedules a retry if that fails. While a retry is pending after the store has refused a
+// write, it only returns that refusal again, because each try would send whole packs in vain.
 func (s *Store) tryWriting(ctx context.Context, write func(context.Context) error) error {
 	if s.refusal != nil && s.rewrite.waits() {
 		return s.refusal
@@ -168,7 +173,7 @@ func (s *Store) tryWriting(ctx context.Context, write func(context.Context) erro
 		s.refusal = err
 	}
 	switch {
-	case errors.Is(err, backend.ErrFull): // that does not pass by itself
+	case errors.Is(err, backend.ErrFull): // a full store rarely recovers soon
 		s.rewrite.at = time.Now().Add(retryPolls * s.o.Poll)
 	case err != nil:
 		s.rewrite.plan(s.o.Poll)

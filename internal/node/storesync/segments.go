@@ -11,7 +11,12 @@ import (
 	"resonate/merkle"
 )
 
-// A change names the records that new segments have to hold. Their values are those of the next head.
+// This file writes the segments of this machine's next head (write.go). Usually it appends one segment with the changed
+// records. It merges the last segments when there are many small ones, and rewrites all of them when records are
+// dropped, a segment is damaged, or most records are obsolete.
+
+// A change lists the records that new segments have to contain. The entries of its paths, and the blocks of its packs,
+// are looked up when the segments are written.
 type change struct {
 	paths   []string
 	lists   map[merkle.Hash]merkle.BlockList
@@ -62,8 +67,9 @@ func joinFrom(refs []format.SegmentRef) int {
 	return from
 }
 
-// outweighed reports whether most records in the segments would be replaced ones after a change that drops no pack.
-func (s *Store) outweighed(c *change) bool {
+// mostlyObsolete reports whether more than half of the records in this machine's segments would be obsolete after c. c must
+// not drop a pack.
+func (s *Store) mostlyObsolete(c *change) bool {
 	const slack = 256 // records for which a rewrite is not worth its requests
 	own, root := s.own(), s.mirror.Root()
 	live := root.Files + root.Dirs + root.Symlinks + root.Tombstones + int(root.Bytes/merkle.MinBlock)
@@ -80,7 +86,7 @@ func (s *Store) putSegments(ctx context.Context, c *change) ([]format.SegmentRef
 	s.addEarlier(c)
 	from, ended := joinFrom(refs), c.earlier
 	drops := len(s.history.trimmed) > 0 || slices.ContainsFunc(c.packs, func(id format.ID) bool { return s.offeredPack(id) == nil })
-	if drops || s.hasDamagedSegment() || s.outweighed(c) || s.join(ctx, c, refs[from:]) != nil {
+	if drops || s.hasDamagedSegment() || s.mostlyObsolete(c) || s.join(ctx, c, refs[from:]) != nil {
 		from, c = 0, s.everything(c.lists, ended)
 		s.history.trimmed = nil // if the write fails, the next collection trims them
 	}
@@ -125,8 +131,8 @@ func (s *Store) join(ctx context.Context, c *change, refs []format.SegmentRef) e
 	return nil
 }
 
-// everything returns the change that makes the next head out of nothing. fresh and ended are the lists and the earlier
-// versions that no segment has yet.
+// everything returns a change with all records of the next head, for a complete rewrite. fresh has the block lists, and
+// ended the earlier versions, that no segment has yet.
 func (s *Store) everything(fresh map[merkle.Hash]merkle.BlockList, ended []format.Earlier) *change {
 	c := &change{lists: make(map[merkle.Hash]merkle.BlockList), packs: slices.Collect(maps.Keys(s.offered()))}
 	addList := func(content merkle.Hash) {

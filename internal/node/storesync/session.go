@@ -18,12 +18,16 @@ import (
 	"resonate/syncproto"
 )
 
-// maxWait is how long a play lasts in which the replica neither applies nor fetches anything. The replica may wait for
-// 30 seconds before it resolves a conflict.
+// This file runs a play (replay.go) as a session of the sync protocol, over in-memory pipes. link stands in for the SSH
+// connection, controlStream answers the replica's messages from the head's tree, and source.go serves the blocks.
+
+// maxWait is the idle timeout of a play: it ends when the replica has neither applied nor fetched anything for this
+// long. The replica may wait for 30 seconds before it resolves a conflict.
 const maxWait = 45 * time.Second
 
-// run serves the play as a session with the replica. It reports whether the replica has applied all of it. The session
-// has the store's ID: under the writer's it would replace a direct session, and answer for a voter.
+// run serves the play as a session with the replica, and reports whether the replica has applied all of it. The session
+// uses the store's ID. With the ID of the head's writer it would replace a direct session with that machine, and could
+// be taken for a voter.
 func (p *replay) run(outer context.Context) (applied bool, _ error) {
 	ctx, end := context.WithCancelCause(outer)
 	defer end(nil)
@@ -43,7 +47,7 @@ func (p *replay) run(outer context.Context) (applied bool, _ error) {
 	case <-c.joined:
 		if p.yields {
 			running.Go(func() {
-				p.accompany(ctx)
+				p.uploadAlongside(ctx)
 				end(errInterrupted)
 			})
 		}
@@ -117,8 +121,8 @@ func (l *link) close() {
 	l.streams.Wait()
 }
 
-// A controlStream is the control stream of a play. It never waits for the store, so a slow one delays no barrier but
-// that for a repository.
+// A controlStream is the store's side of the control stream of a play. It never waits for a download. So a slow store
+// delays no answer to a barrier, except for a git repository with files in the feed.
 type controlStream struct {
 	*replay
 	conn   *syncproto.Conn

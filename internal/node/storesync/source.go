@@ -10,6 +10,9 @@ import (
 	"resonate/syncproto"
 )
 
+// This file serves the replica's requests for blocks during a play (session.go), from the packs that downloads.go
+// fetches.
+
 // A source serves the contents in the store to the replica, during one play. It is safe for concurrent use.
 type source struct {
 	ctx  context.Context

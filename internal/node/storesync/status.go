@@ -12,6 +12,9 @@ import (
 	"resonate/merkle"
 )
 
+// This file builds the Status. The goroutine of Run updates a copy under a mutex, so that readers never wait for a
+// round.
+
 // The values of Status.Activity.
 const (
 	reading    = "reading"
@@ -76,14 +79,15 @@ func (s *Store) Status() Status {
 	return status
 }
 
-// update changes the status. It must not change the items of its slices. Any goroutine may call it.
+// update calls change with the status locked. Any goroutine may call it. change may replace a slice of the status, but
+// must not modify its items, which readers share.
 func (s *Store) update(change func(*Status)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	change(&s.status)
 }
 
-// begin shows an activity, until the result is called.
+// begin shows an activity in the status until end is called.
 func (s *Store) begin(activity string, total int64) (end func()) {
 	var outer string
 	s.update(func(status *Status) {

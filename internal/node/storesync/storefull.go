@@ -12,13 +12,15 @@ import (
 	"resonate/merkle"
 )
 
-// A collection needs a finished upload and room for new segments, so it cannot help a full store. There a machine
-// deletes its spare packs, above all those with parts of files that did not fit and are gone. It follows the order of
-// collect.go, but withdraws a pack by naming it as damaged in a copy of its head, which needs no segment. If no pack
-// is spare, the history gives way.
+// This file makes room in a full store. A collection cannot do that, because it needs a finished upload and room for
+// new segments. So a machine deletes its spare packs, those without a needed block. Most hold parts of files that did
+// not fit and have been deleted since.
+//
+// The steps are those of collect.go, but a pack is withdrawn by listing it as damaged in a copy of the last head, which
+// needs no new segment. If no pack is spare, earlier versions are dropped (evict.go).
 
-// writeFailed returns the result of a write that has failed. If the store is full and room can be made, the exchange
-// goes on. lists are the block lists that the write has read.
+// writeFailed handles the error of a write, and returns the results for write. If the store is full and room can be
+// made, it returns true and nil, so that the exchange tries again. lists are the block lists that the write has read.
 func (s *Store) writeFailed(ctx context.Context, cause error, lists map[merkle.Hash]merkle.BlockList) (again bool, _ error) {
 	if !errors.Is(cause, backend.ErrFull) {
 		return false, cause
@@ -71,8 +73,8 @@ func (s *Store) makeRoom(ctx context.Context, lists map[merkle.Hash]merkle.Block
 
 func (s *Store) mayDelete() bool { return s.stopped() == nil && s.knowsAllHeads() }
 
-// shrinkHistory returns the keys of the blocks that the history keeps. Unless a pack is spare anyway, it drops the
-// needed bytes, and then more until one is.
+// shrinkHistory returns the keys of the blocks that the history may keep. If no pack is spare with the whole history,
+// it drops need bytes of earlier versions, and doubles that amount until one is.
 func (s *Store) shrinkHistory(kept map[merkle.Hash]bool, need int64) (history map[merkle.Hash]bool) {
 	choice := s.chooseHistory(kept)
 	before, size := choice.Size()
@@ -116,8 +118,9 @@ func (s *Store) sparePacks(kept, history map[merkle.Hash]bool) (spare []*pack) {
 	return spare
 }
 
-// withdrawSpare writes a head that names spare packs as damaged. While not even that fits, it deletes them first: no
-// other machine can have written a head that needs them. One that does so right afterwards uploads the blocks again.
+// withdrawSpare writes a head that lists the spare packs as damaged. If the store has no room even for that head, it
+// deletes the packs one by one until it has. That is safe, because no other machine can have written a head that needs
+// them while the store was full. One that does so right afterwards uploads the blocks again.
 func (s *Store) withdrawSpare(ctx context.Context, spare []*pack) (freed bool, _ error) {
 	defer s.reindex()
 	h := new(*s.own().head)
@@ -157,8 +160,8 @@ func (s *Store) deleteUnoffered(ctx context.Context, packs []*pack) (freed bool,
 	return freed, nil
 }
 
-// worthKeeping returns the keys of the blocks of other machines' heads, of the files that are to be uploaded, and of
-// those that can be read from this machine's head.
+// worthKeeping returns the keys of the blocks that a full store must keep: those of other machines' heads, of the files
+// that are still to be uploaded, and of the files in this machine's head that are completely stored.
 func (s *Store) worthKeeping(lists map[merkle.Hash]merkle.BlockList) map[merkle.Hash]bool {
 	kept, named := make(map[merkle.Hash]bool), make(map[merkle.Hash]bool)
 	for _, v := range s.allViews() {

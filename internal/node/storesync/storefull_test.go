@@ -98,7 +98,7 @@ func TestFullStoreDropsThePartsThatAHeadOffers(t *testing.T) {
 	w.join("b").has("f=one", noise("g", 2, 100<<10), large)
 }
 
-func TestMakingRoomRacesWithAWriter(t *testing.T) {
+func TestMakingRoomKeepsBlocksThatAConcurrentWriterNeeds(t *testing.T) {
 	w, large := newWorld(t), noise("large", 1, 4<<20)
 	a, b := w.partlyUploaded(large), w.join("b")
 	b.write("other-" + large)

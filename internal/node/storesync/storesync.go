@@ -15,7 +15,10 @@ import (
 	"resonate/pkg/timers"
 )
 
-// Options are the surroundings and the settings of a Store.
+// This file has the Store, its main loop, and the requests that other goroutines make of it. doc.go describes the
+// whole.
+
+// Options has the dependencies and the settings of a Store.
 type Options struct {
 	Replica  *replica.Replica // its members include the store
 	Backend  backend.Backend
@@ -50,11 +53,11 @@ type Store struct {
 	writeState
 	replayState
 	caughtUp bool      // the replica has applied a whole head since the start
-	readLast bool      // it has stopped, and has then fetched all that the store has
+	readLast bool      // this machine has stopped uploading, and has fetched all that was left
 	retryAt  time.Time // when the next round tries again what has failed
 	waiting  int       // paths that waited for a content in the last round
 	failure  error     // of the last round
-	again    backoff   // of the rounds
+	again    backoff   // when to run the next round ahead of the poll
 
 	mu             sync.Mutex
 	status         Status
@@ -137,7 +140,8 @@ func (s *Store) awaitWork(ctx context.Context) request {
 	}
 }
 
-// call has the goroutine of Run call do, and again if that is interrupted. If ctx ends first, the work goes on.
+// call runs do on the goroutine of Run, and repeats it for as long as it is interrupted. If ctx ends first, call
+// returns, but a do that has started keeps running.
 func (s *Store) call(ctx context.Context, do func(context.Context) error) error {
 	for {
 		if err := s.callOnce(ctx, do); !errors.Is(err, errInterrupted) {
@@ -196,7 +200,7 @@ func (s *Store) Flush(ctx context.Context) error {
 	s.flushes.Add(1)
 	defer s.flushes.Add(-1)
 	s.interrupt.raise()
-	s.thisMaintenance.trip()
+	s.thisMaintenance.interrupt()
 	err := s.callOnce(ctx, func(ctx context.Context) error {
 		if s.failure != nil { // the round may not get that far
 			s.assess(ctx)
@@ -206,7 +210,7 @@ func (s *Store) Flush(ctx context.Context) error {
 		}
 		return s.fullRound(ctx)
 	})
-	if errors.Is(err, errInterrupted) { // the downloads
+	if errors.Is(err, errInterrupted) { // only the downloads are unfinished
 		return nil
 	}
 	return err

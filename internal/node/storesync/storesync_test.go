@@ -22,7 +22,7 @@ import (
 	"resonate/pkg/timers"
 )
 
-func TestMachinesThatAreNeverOnTogether(t *testing.T) {
+func TestMachinesThatAreNeverOnTogetherConverge(t *testing.T) {
 	w := newWorld(t)
 	large := noise("d/large", 1, 1<<20)
 	a := w.join("a", "f=one", "d/g=two", "empty=", large)
@@ -152,7 +152,7 @@ func TestReceiveOnlyNodeRevertsFromTheStore(t *testing.T) {
 }
 
 // A play ends after a second if all that is left waits for the user. These downloads do not.
-func TestSlowDownloadToAHeldPath(t *testing.T) {
+func TestSyncWaitsForASlowDownloadToAHeldPath(t *testing.T) {
 	level.Slow(t)
 	for name, want := range map[string]string{"a revert": "f=one", "a new version": "f=two"} {
 		t.Run(name, func(t *testing.T) {
@@ -214,7 +214,7 @@ func TestPausedNodeMakesNoRequest(t *testing.T) {
 	a.reports("")
 }
 
-func TestPeek(t *testing.T) {
+func TestPeekReturnsTheStoredTree(t *testing.T) {
 	w := newWorld(t)
 	w.join("a", "f=one", "d/g=two")
 	if tree, err := storesync.Peek(t.Context(), w.objects, w.keys); err != nil || tree.Root().Files != 2 {

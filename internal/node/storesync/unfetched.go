@@ -10,6 +10,8 @@ import (
 	"resonate/merkle"
 )
 
+// This file finds out whether removing the store would lose data, for "resonate store remove".
+
 // Unfetched fetches what the store has, and describes what may still be lost with it.
 func (s *Store) Unfetched(ctx context.Context) ([]Problem, error) {
 	var list []Problem
@@ -33,7 +35,8 @@ func (s *Store) Unfetched(ctx context.Context) ([]Problem, error) {
 	return list, nil
 }
 
-// unfetchedProblems leaves out what is not selected or is ignored here, as long as its writer is a member.
+// unfetchedProblems describes the files in the store that this machine lacks. A file that is ignored or not selected
+// here is reported only if its writer is no longer a member.
 func (s *Store) unfetchedProblems(ctx context.Context) ([]Problem, error) {
 	isStored := func(e *merkle.Entry) bool { return s.all(e, s.index.has) }
 	list, views := append(s.headProblems(), s.formerProblems()...), s.offering()
@@ -58,8 +61,8 @@ func (s *Store) unfetchedProblems(ctx context.Context) ([]Problem, error) {
 	return list, nil
 }
 
-// notOnDisk returns those of some files of a head that count and are synced, but whose content this machine lacks. They
-// are not selected, or are ignored.
+// notOnDisk returns the candidates for which counts is true, and whose content in v is the synced one, but is not on
+// this machine's disk. Such files are usually ignored or not selected.
 func (s *Store) notOnDisk(v *view, candidates iter.Seq[string], counts func(*merkle.Entry) bool) (paths []string) {
 	files := s.o.Replica.Contents()
 	for path := range candidates {

@@ -15,8 +15,12 @@ import (
 	"resonate/merkle"
 )
 
-// A pack that cannot be read need not be lost. The provider may refuse it for a while, or a program that copies the
-// store may deliver it after its head. So a reader tries again, and a writer looks before it believes a complaint.
+// A pack that cannot be read need not be lost. It may be refused: the provider denies the download for a while. Or it
+// may be late: a program that copies the store delivers it after its head. So a play skips the files in such a pack,
+// and retries later.
+//
+// When another machine reports a pack as damaged (damage.go), that is called a complaint. This machine tries to read
+// the pack before it uploads the blocks again, and ignores the complaint if it can.
 
 // A refusedPack is the error for a pack that cannot be had now, although it may be sound.
 type refusedPack struct {
@@ -30,15 +34,15 @@ func (r *refusedPack) Unwrap() error { return r.err }
 const remedyRefused = "only the files in such packs wait; check the provider's download limit, and that the objects " +
 	"are readable and not archived"
 
-// errCut says that a pack has not the size that its writer has given it.
-var errCut = errors.New("the object is incomplete")
+// errWrongSize reports that a pack does not have the size that its writer's head states.
+var errWrongSize = errors.New("the object is incomplete")
 
-func cutError(p *pack, size int64) error {
-	return fmt.Errorf("%v has %d bytes instead of %d: %w", p.name, size, p.size, errCut)
+func wrongSizeError(p *pack, size int64) error {
+	return fmt.Errorf("%v has %d bytes instead of %d: %w", p.name, size, p.size, errWrongSize)
 }
 
 func mayBeLate(_ format.Name, err error) bool {
-	return errors.Is(err, backend.ErrMissing) || errors.Is(err, errCut)
+	return errors.Is(err, backend.ErrMissing) || errors.Is(err, errWrongSize)
 }
 
 // isReadable reports whether a play can offer a block.
@@ -47,7 +51,8 @@ func (s *Store) isReadable(key merkle.Hash) bool {
 	return p != nil && s.refused[p.name] == nil
 }
 
-// refusedAlone returns the refusedPack in err, or nil if there is none or the whole store fails.
+// refusedAlone returns the refusedPack in err, provided that the heads can still be listed. Otherwise the whole store
+// is failing, and it returns nil.
 func (s *Store) refusedAlone(ctx context.Context, err error) *refusedPack {
 	r, ok := errors.AsType[*refusedPack](err)
 	if !ok {
@@ -59,8 +64,9 @@ func (s *Store) refusedAlone(ctx context.Context, err error) *refusedPack {
 	return r
 }
 
-// setAside takes the result of a play. If that blames one pack, the next play goes without it. Else it returns err.
-func (s *Store) setAside(ctx context.Context, err error) error {
+// skipFailedPack handles the error of a play. If a single pack has caused it, skipFailedPack excludes that pack, so that the play
+// can be repeated without it. Any other error is returned.
+func (s *Store) skipFailedPack(ctx context.Context, err error) error {
 	if r := s.refusedAlone(ctx, err); r != nil {
 		s.refused[r.name] = r.err
 		s.reread.plan(s.o.Poll)
@@ -89,7 +95,8 @@ func (s *Store) refusedError() error {
 	return fmt.Errorf("cannot download some files: %w; %s", s.refused[first], remedyRefused)
 }
 
-// retryPacks has the refused packs asked for again. It looks for the late ones, if something waits for them.
+// retryPacks makes the next plays request the refused packs again. If files were left out, it also surveys the store
+// for the packs that may have been late.
 func (s *Store) retryPacks(ctx context.Context) error {
 	s.reread.at = time.Time{}
 	if len(s.refused) > 0 {
@@ -167,7 +174,7 @@ func (s *Store) verifySuspects(ctx context.Context) error {
 	if len(s.sound) < before {
 		s.saveSound()
 	}
-	for n := range s.damaged { // from before the start
+	for n := range s.damaged { // this includes the reports of the last run
 		names[n] = n.Node != s.self
 	}
 	for _, n := range slices.SortedFunc(maps.Keys(names), compareNames) {
@@ -189,7 +196,7 @@ func (s *Store) verifySuspects(ctx context.Context) error {
 		} else if errors.Is(err, errInterrupted) {
 			return err
 		} else {
-			return nil // the complaints stand
+			return nil // the packs stay suspect
 		}
 		s.reindex()
 	}

@@ -12,14 +12,17 @@ import (
 	"resonate/syncproto"
 )
 
+// This file uploads file contents for a write (write.go). A long upload is divided into time slices, with a head after
+// each. packer.go sends the packs, and priority.go lets small changes go first.
+
 // An upload stores the blocks of some files of the mirror that no head offers.
 type upload struct {
 	s      *Store
 	packer *packer
 	files  syncproto.Source
 	lists  map[merkle.Hash]merkle.BlockList // of the contents with several blocks that were read
-	until  time.Time                        // the end of a slice; zero: it is none
-	busy   bool                             // the packer has blocks of the files so far
+	until  time.Time                        // when the time slice ends; zero for an upload without a limit
+	busy   bool                             // some block of the files so far has gone to the packer
 	buffer []byte
 }
 
@@ -40,7 +43,7 @@ func (s *Store) newUpload(p *packer, lists map[merkle.Hash]merkle.BlockList) *up
 // reports whether it has tried all.
 func (s *Store) upload(ctx context.Context, paths []string, lists map[merkle.Hash]merkle.BlockList) (finished bool, err error) {
 	defer s.showUpload(paths)()
-	if s.bulk.err != nil { // beside a play
+	if s.bulk.err != nil { // an upload has failed during a play
 		return false, s.bulk.err
 	}
 	brief := s.urgent || s.interrupted && !s.isFlushing()
@@ -66,7 +69,7 @@ func (s *Store) upload(ctx context.Context, paths []string, lists map[merkle.Has
 // hasChanged reports whether the mirror has another version of a path than this machine's head.
 func (s *Store) hasChanged(path string) bool { return s.mirror.State(path) != s.own().tree.State(path) }
 
-// showUpload shows that some paths are being uploaded, until the result is called.
+// showUpload shows the upload of paths in the status until end is called.
 func (s *Store) showUpload(paths []string) (end func()) {
 	left := s.showPending(paths)
 	if s.total = max(s.total, left.Bytes); !s.unfinished {
@@ -77,8 +80,9 @@ func (s *Store) showUpload(paths []string) (end func()) {
 	return end
 }
 
-// slice uploads files for about half a poll. A head follows, so that other machines get what is complete. The small
-// files get one before the large ones begin. It does not update the index.
+// slice uploads files for about half a poll, and returns errOutOfTime if some are left. The caller then writes a head,
+// so that other machines get the files that are complete. Small files go first. If any of them were uploaded, the slice
+// ends before the first large file. slice does not update the index.
 func (u *upload) slice(ctx context.Context, paths []string) error {
 	if u.until = time.Now().Add(u.s.o.Poll / 2); u.s.isFlushing() {
 		u.until = time.Now().Add(flushSlice)

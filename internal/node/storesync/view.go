@@ -14,6 +14,9 @@ import (
 	"resonate/merkle"
 )
 
+// This file downloads and verifies the objects of the store, and builds the view of a head from its segments. heads.go
+// decides which heads to read.
+
 // A pack is a pack in the store, as its writer describes it.
 type pack struct {
 	name   format.Name
@@ -30,8 +33,8 @@ type view struct {
 	packs   map[format.ID]*pack              // that the head offers
 	records int                              // entries and blocks in the segments, including those that are replaced
 
-	// base is the head since which the view has lost no pack, block list or earlier version. What was derived from a
-	// view with another base has to be derived again.
+	// base is the oldest head since which the view has lost no pack, block list or earlier version. A cache that was
+	// derived from the view is invalid once base changes.
 	base *format.Head
 
 	packBytes  int64   // of packs, as stored
@@ -42,12 +45,12 @@ type view struct {
 	recorded      map[storehistory.Key]bool // the keys of earlier
 	earlierBlocks int                       // in the lists of earlier, as far as they were known when a record was read
 
-	versions merkle.Vector // covers those of all live entries
+	versions merkle.Vector // covers the vectors of all live entries
 	expiry   expiry
 	contents contentCounts // nil unless some play lacks a content: see contentsOf
 
 	standIns standIns
-	withheld map[string]bool // paths
+	withheld map[string]bool // the paths of the withheld files: see withheld.go
 	outcome
 	unfetched []string // of a removed writer: the paths whose versions the replica has never had
 }
@@ -85,7 +88,8 @@ type unreadable struct {
 func (u *unreadable) Error() string { return u.err.Error() }
 func (u *unreadable) Unwrap() error { return u.err }
 
-// blame turns the result of reading an object into an unreadable, unless another try may succeed.
+// blame wraps err in an unreadable if it says that the object is missing or damaged. It returns any other error, which
+// a retry may fix, unchanged.
 func blame(name format.Name, err error) error {
 	if errors.Is(err, backend.ErrMissing) || format.Damaged(err) {
 		return &unreadable{name, err}
@@ -144,7 +148,7 @@ func (r reader) pack(ctx context.Context, p *pack) (blocks [][]byte, err error) 
 	if err == nil {
 		blocks, err = r.keys.OpenPack(p.name, sealed, p.blocks)
 		if size := int64(len(sealed)); err != nil && size < p.size {
-			return nil, &unreadable{p.name, cutError(p, size)}
+			return nil, &unreadable{p.name, wrongSizeError(p, size)}
 		}
 	}
 	err = blame(p.name, err)
@@ -175,7 +179,7 @@ func (r reader) view(ctx context.Context, h *format.Head, old *view) (*view, err
 		}
 		stale.remove(segment)
 	}
-	if len(stale) > 0 { // it was no join
+	if len(stale) > 0 { // the new segments do not cover the dropped ones, so read all again
 		return r.view(ctx, h, nil)
 	}
 	v.earlierBlocks += v.listedBlocks(v.earlier[known:])

@@ -118,7 +118,7 @@ func TestUpdatedIndexEqualsANewOne(t *testing.T) {
 			case action == 0:
 				toggle(s.damaged, p.name, true)
 			case action == 1:
-				toggle(s.failed, p.name, errCut)
+				toggle(s.failed, p.name, errWrongSize)
 			case node == removed && action < 5:
 				toggle(s.formers, node, &removedWriter{view: newView(h)})
 				if f := s.formers[node]; f != nil {

@@ -10,11 +10,15 @@ import (
 	"resonate/merkle"
 )
 
+// While a folder is removed with rm -r, its first deletions may be uploaded like any others. This file restores those
+// files in the store before the Store stops, so that the other machines keep them. Package wipeguard describes the
+// whole.
+
 // withdrawalTime limits the last write of a folder that was removed.
 const withdrawalTime = 30 * time.Second
 
-// withdraw takes back the deletions that were uploaded while the folder was being removed: see package wipeguard. The
-// replica has stopped by then, so the head is made from the last one.
+// withdraw writes a head that undoes the deletions which were uploaded while the folder was being removed. It does
+// nothing after a normal stop. The replica has stopped by then, so the head is derived from the last one.
 func (s *Store) withdraw(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), withdrawalTime)
 	defer cancel()

@@ -10,15 +10,16 @@ import (
 	"resonate/pkg/appfiles"
 )
 
-// A file that becomes ignored before anybody has heard of it leaves its machine's tree. Otherwise it stays, but its
-// content is never uploaded. The head names it as withheld. Other machines leave it out like a missing file, and do not
-// wait for it.
+// A file may become ignored after it has entered the tree. If no other machine has heard of it yet, the replica removes
+// it from the tree. Otherwise its entry stays, but its content is never uploaded, and the head lists it as withheld.
+// Other machines leave it out of a play like a missing file (replay.go), but do not wait for it.
 
 // withholds reports whether the content of a file is not uploaded: it is ignored here, or on the machines that have it.
 func (s *Store) withholds(path string) bool { return s.notServed[path] || s.o.Replica.Ignores(path) }
 
-// disclose lets the replica know that the names in the mirror are about to leave. It returns errNewerFirst if some
-// have been withdrawn during the upload of the contents.
+// disclose tells the replica that the names in the mirror are about to be stored, so that it can no longer remove them
+// silently. It returns errNewerFirst if the replica has removed some while the contents were uploaded: the mirror must
+// then be exported again, or the head would reveal ignored names.
 func (s *Store) disclose(ctx context.Context) error {
 	current, err := s.o.Replica.Disclose(ctx)
 	if err == nil && !current {

@@ -17,34 +17,41 @@ import (
 	"resonate/syncproto"
 )
 
-// writeState is the state of this machine's side of the store.
+// This file is the writing half of a round (doc.go). write updates the mirror, uploads the blocks that no head offers
+// (upload.go), stores the segments (segments.go), and stores the head last. So a head never refers to an object that
+// was not stored. It may have files whose contents are not uploaded yet: see fallbackversions.go.
+
+// writeState is the state of this machine as a writer.
 type writeState struct {
 	mirror     merkle.Tree        // a copy of the replica's tree
 	lacking    []string           // the files of the stored tree whose contents are not offered
-	due        []string           // those of them that are not ignored here
+	due        []string           // the files in lacking that are not ignored here
 	notServed  map[string]bool    // as replica.Replica.NotServed has last returned them
-	dueSince   time.Time          // when the first of them was found
+	dueSince   time.Time          // when the first file in due was found
 	refusal    error              // why the store took nothing in the last round: it is full, or read-only
-	checked    int                // the losses of the index when lacking was made
-	unfinished bool               // the last upload has stopped for a head
+	checked    int                // index.losses when lacking was computed; -1 forces a full check
+	unfinished bool               // the last upload was interrupted, and has files left
 	total      int64              // bytes of the upload, since it began
 	rate       float64            // bytes of blocks a second, of the last large pack; zero: unknown
 	withdrawn  map[format.ID]bool // the packs that are to be deleted
 
 	bulk       *packer                          // of the exchange; its uploads go on while heads are written and played
-	listsAhead map[merkle.Hash]merkle.BlockList // that were read for the next write
+	listsAhead map[merkle.Hash]merkle.BlockList // the block lists that were read ahead for the next write
 	urgent     bool                             // long work was interrupted for the next write
 	overtook   bool                             // the last write has uploaded only small changes
-	rewrite    backoff                          // of the writes
+	rewrite    backoff                          // when to retry a failed write
 }
 
 // errNotRecovered keeps a machine that was restored from a backup from replacing a head that has more than it has.
 var errNotRecovered = fmt.Errorf("the store has changes that this machine has lost in a power cut or a restore, "+
 	"and they are %w", ErrNotApplied)
 
-// hasLostChanges reports whether this machine's head has changes that the replica lacks, and that would leave the store
-// with that head. After a play that has not brought them back, it is enough that another head has them: its writer
-// uploads a damaged content again only when this machine's next head names the damage.
+// hasLostChanges reports whether this machine's head has changes that the replica lacks, and that would be lost if the
+// head were replaced. here is what the replica has seen.
+//
+// If a play of the head has failed to bring them back, it is enough that another head has them. Waiting longer could
+// deadlock: the other writer uploads a damaged content again only after this machine's next head has reported the
+// damage.
 func (s *Store) hasLostChanges(here merkle.Vector) bool {
 	own := s.own()
 	for _, v := range s.views {
@@ -55,8 +62,9 @@ func (s *Store) hasLostChanges(here merkle.Vector) bool {
 	return !own.applied && !here.Covers(seen(own.head))
 }
 
-// write uploads what the store lacks, and then writes a head if the last one is out of date. Unless first is set, it
-// leaves new changes of the folder to the next round. With retry it tries again to read the files that it could not.
+// write uploads what the store lacks, and then writes a head if the last one is out of date. first is set for the first
+// write of an exchange. Later ones leave new changes to the next round, unless they are urgent, so that a busy folder
+// cannot keep the round from ending. With retry, write also retries the files that earlier writes could not upload.
 func (s *Store) write(ctx context.Context, first, retry bool) (wrote bool, _ error) {
 	if s.interrupt.take() && (s.isFlushing() || s.unfinished && s.overdue()) {
 		s.urgent = true
@@ -143,6 +151,7 @@ func (s *Store) notUploaded() Problem {
 
 // A tree that cannot be exported is tried exportTries times, every exportPause.
 const (
+	// If the replica's tree cannot be exported, export tries up to exportTries times, with exportPause in between.
 	exportTries = 20
 	exportPause = 250 * time.Millisecond
 )
@@ -184,8 +193,8 @@ func (s *Store) supply(ctx context.Context, c *change, retry bool) (lacking []st
 	return lacking, finished, nil
 }
 
-// notOffered returns those of paths whose contents have a block that no head offers. lists has the block lists that
-// were just read. It gets those of the other heads, so that this machine's head does not depend on them.
+// notOffered returns the paths whose contents have a block that no head offers. lists has the block lists that were
+// just read. notOffered adds the lists that it finds in the store, so that this machine's head has its own copies.
 func (s *Store) notOffered(paths []string, lists map[merkle.Hash]merkle.BlockList) (lacking []string) {
 	for _, path := range paths {
 		e := s.mirror.Get(path)
@@ -226,8 +235,8 @@ func (s *Store) nextHead(root *syncproto.Root) *format.Head {
 	return h
 }
 
-// differs reports whether a head says something that other machines need, apart from its tree. What its writer knows of
-// the others does not count: two idle machines would answer each other for ever.
+// differs reports whether h has news for other machines compared with old, apart from its tree. A change in what its
+// writer knows about the other members is ignored, or two idle machines would answer each other's heads forever.
 func differs(h, old *format.Head) bool {
 	return !seen(h).Equal(seen(old)) || !knownOf(h).Equal(knownOf(old)) ||
 		!bytes.Equal(h.Members, old.Members) || !slices.Equal(h.Damaged, old.Damaged) || old.Last
@@ -261,8 +270,8 @@ func (s *Store) commit(ctx context.Context, h *format.Head, c *change, earlier s
 	return s.putHead(ctx, h)
 }
 
-// putHead stores a head under the next number, and deletes what it replaces. Numbers follow the clock, so that they
-// still grow after both this machine and the store have gone back to a backup.
+// putHead stores a head under the next number, and then deletes the heads and segments that it replaces. Numbers follow
+// the clock, so that they still grow after both this machine and the store have gone back to a backup.
 func (s *Store) putHead(ctx context.Context, h *format.Head) error {
 	if err := s.findKey(ctx); err != nil {
 		return err
@@ -276,7 +285,9 @@ func (s *Store) putHead(ctx context.Context, h *format.Head) error {
 	if err != nil {
 		return err
 	}
-	s.local.Numbers[s.self.String()] = number // first, or a head whose answer is lost would pass for a clone's
+	// The number is saved before the upload. If the head arrived but the answer was lost, the next listing would
+	// otherwise show an unknown head under this node's ID, which is taken for a clone's.
+	s.local.Numbers[s.self.String()] = number
 	if err := s.local.save(); err != nil {
 		return err
 	}
