@@ -300,9 +300,9 @@ func (p *replay) leaveOut(v *view, differing []string) {
 	p.hide(p.matching(expired, p.isExpired))
 }
 
-// isMismatchedJournal reports whether e is a database's journal whose writer lacked a change of the database that the replica has.
-// SQLite would apply the journal to the wrong content, so the play hides it. Its writer resolves the conflict later,
-// and stores the result in its next head.
+// isMismatchedJournal reports whether e is a database's journal whose writer lacked a change of the database that the
+// replica has. SQLite would apply the journal to the wrong content, so the play hides it. Its writer resolves the
+// conflict later, and stores the result in its next head.
 func (p *replay) isMismatchedJournal(path string, e *merkle.Entry) bool {
 	u, role := appfiles.Of(path, appfiles.ByName)
 	if role != appfiles.Journal || !e.Live() || p.s.supersedes(path, e) || p.s.o.Replica.Ignores(path) {

@@ -67,8 +67,8 @@ func joinFrom(refs []format.SegmentRef) int {
 	return from
 }
 
-// mostlyObsolete reports whether more than half of the records in this machine's segments would be obsolete after c. c must
-// not drop a pack.
+// mostlyObsolete reports whether more than half of the records in this machine's segments would be obsolete after c. c
+// must not drop a pack.
 func (s *Store) mostlyObsolete(c *change) bool {
 	const slack = 256 // records for which a rewrite is not worth its requests
 	own, root := s.own(), s.mirror.Root()

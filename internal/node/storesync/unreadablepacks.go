@@ -64,8 +64,8 @@ func (s *Store) refusedAlone(ctx context.Context, err error) *refusedPack {
 	return r
 }
 
-// skipFailedPack handles the error of a play. If a single pack has caused it, skipFailedPack excludes that pack, so that the play
-// can be repeated without it. Any other error is returned.
+// skipFailedPack handles the error of a play. If a single pack has caused it, skipFailedPack excludes that pack, so
+// that the play can be repeated without it. Any other error is returned.
 func (s *Store) skipFailedPack(ctx context.Context, err error) error {
 	if r := s.refusedAlone(ctx, err); r != nil {
 		s.refused[r.name] = r.err

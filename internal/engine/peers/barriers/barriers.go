@@ -194,8 +194,8 @@ func (bs *Set) AfterGrant(g *locking.Grant, about locking.Scope, only, mounted b
 	return bs.askAndForward(Barrier{about: about, only: only, fence: fence, passOn: fence}, nil)
 }
 
-// askAndForward begins b for the peers that are not in asked. They forward it to their own peers, because the last lock holder
-// may be connected to only one of them.
+// askAndForward begins b for the peers that are not in asked. They forward it to their own peers, because the last lock
+// holder may be connected to only one of them.
 func (bs *Set) askAndForward(b Barrier, asked []merkle.NodeID) *Barrier {
 	asked = append(slices.Clone(asked), bs.self)
 	peers := bs.except(asked...)

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// TestDeletionWaitsOnlyForEarlierFilesThatAreComing plays steps: +f adds a file, +f<d with a directory; -f adds a deletion; =f lets a file arrive; ?f drops it;
-// !f blocks it; and a full stop places the deletions.
+// TestDeletionWaitsOnlyForEarlierFilesThatAreComing plays steps: +f adds a file, +f<d with a directory; -f adds a
+// deletion; =f lets a file arrive; ?f drops it; !f blocks it; and a full stop places the deletions.
 func TestDeletionWaitsOnlyForEarlierFilesThatAreComing(t *testing.T) {
 	for _, c := range []struct{ name, steps, released string }{
 		{"no file", "-a .", "a"},

@@ -59,7 +59,7 @@ func writeGenerationNow(root *safefs.Root, number uint64, synced int64) (err err
 // writeGeneration stores g in the folder. It does not sync: the caller syncs the folder before it commits the index, so
 // the folder is never behind the index after a loss of power.
 func writeGeneration(root *safefs.Root, g generation) error {
-	if info, err := root.Lstat(folder.GenerationPath); err == nil && info.Links > 1 { // do not write through a hard link of cp -al
+	if info, err := root.Lstat(folder.GenerationPath); err == nil && info.Links > 1 { // a snapshot shares the inode
 		if err := root.Remove("commit.generation", folder.GenerationPath); err != nil {
 			return err
 		}

@@ -18,7 +18,7 @@ func (g *Guard) SaveWithdrawn(paths []string) error {
 func (g *Guard) loadWithdrawn() {
 	var path string
 	g.withdrawn = make(map[string]bool)
-	_ = statefile.Withdrawn.Scan(g.Folder.State, func() { g.withdrawn[path] = true }, &path) // on failure, the files are held for approval
+	_ = statefile.Withdrawn.Scan(g.Folder.State, func() { g.withdrawn[path] = true }, &path) // else they are held
 }
 
 // DropWithdrawn forgets the paths that SaveWithdrawn has stored. Call it when the whole folder has been judged.

@@ -9,7 +9,7 @@
 //   - Larger series form a run, for as long as the guard against bursts would count them together. A run is stored on
 //     disk, and is forgotten if it ends without a hold.
 //   - If a change is held during a run, the run is kept until the user decides.
-//   - A revert marks its changes as due, and a Worker then restores the earlier versions. Nothing is undone before that.
+//   - A revert marks its changes as due, and a Worker then restores the earlier versions. Nothing is undone earlier.
 package burstundo
 
 import (

@@ -120,7 +120,7 @@ func (x *Units) Below(dir string) Hold {
 
 // Awaited returns the held file that an incoming version of path has to wait for, or "".
 func (x *Units) Awaited(path string, deleted bool) (other string) {
-	if _, role := appfiles.Of(path, appfiles.ByName); role == appfiles.Journal { // even the synced journal does not fit a held database
+	if _, role := appfiles.Of(path, appfiles.ByName); role == appfiles.Journal { // even the synced one does not fit yet
 		other, _ = x.partner(path, anyHold)
 		return other
 	}

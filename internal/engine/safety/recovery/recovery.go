@@ -115,7 +115,7 @@ func (r *run) recover(intents []index.Intent) error {
 	}
 	for n, i := range intents {
 		var err error
-		if last, ok := announced[i.Path]; ok && last > n && intent.KindOf(i) != intent.KindBatchPart { // the outcome is in the log
+		if last, ok := announced[i.Path]; ok && last > n && intent.KindOf(i) != intent.KindBatchPart { // its outcome is logged
 			if lastWith[i.Temp] == n {
 				err = r.recoverLeft(i)
 			}

@@ -132,8 +132,8 @@ func (r *Run) Withdrawal(tree *merkle.Tree, by reconcile.Author) *Withdrawal {
 	return w
 }
 
-// isStaleJournal reports whether a path is a journal that is no newer than its database. SQLite has deleted that journal after
-// a commit, and would roll the commit back if the journal returned.
+// isStaleJournal reports whether a path is a journal that is no newer than its database. SQLite has deleted that
+// journal after a commit, and would roll the commit back if the journal returned.
 func (r *Run) isStaleJournal(path string, tree *merkle.Tree) bool {
 	u, role := appfiles.Of(path, appfiles.ByName)
 	database := tree.Get(u.Root)
