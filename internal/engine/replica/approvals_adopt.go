@@ -8,11 +8,15 @@ import (
 	"resonate/merkle"
 )
 
-// A new node may have the same files as its peer. If it published them, every node would have to join two versions of
-// each. So it reads a directory when the peer has announced it, and records the equal files as if it had received
-// them. Nothing on the disk changes. What differs, or is not announced in time, is published as usual.
+// This file implements adoption. A new node may already have the same files as its peer, for example from a copy. If it
+// published them, every node would have to merge two versions of each file. So it reads a directory after the peer has
+// announced that directory, and records each equal file under the peer's version, as if it had received it. Nothing on
+// the disk changes. A file that differs, or is not announced in time, is published as usual.
+//
+// planner_adopt.go makes the peer's versions wait until the local files are read, and scan_adopt.go orders the reads.
 
-// adoptFound records a new path under the version that waits for it, if the two are equal.
+// adoptFound adopts a newly found path if the first incoming version at that path is equal to it, and reports whether
+// it did.
 func (av *approvals) adoptFound(c *change) bool {
 	at, dir := av.at(c.path), dirOf(c.path)
 	in := at.first()
@@ -31,7 +35,8 @@ func (av *approvals) adoptFound(c *change) bool {
 	return true
 }
 
-// adoptBundles is adoptFound for the files of a subtree that came in bundles. It returns the other jobs of plain.
+// adoptBundles adopts the files of a newly read subtree that equal the files in the peer's bundles. plain has the
+// sorted indexes into t.Results of the candidates. It returns the indexes of those that were not adopted.
 func (av *approvals) adoptBundles(t *subtree, plain []int) (left []int) {
 	if !av.scanner.isReadForAdoption(t) {
 		return plain
@@ -45,7 +50,8 @@ func (av *approvals) adoptBundles(t *subtree, plain []int) (left []int) {
 	return left
 }
 
-// adoptBundle is adoptBundles for one directory. The jobs are sorted by name.
+// adoptBundle does the work of adoptBundles for one directory. jobs has indexes into t.Results, in the order of the
+// files' names.
 func (av *approvals) adoptBundle(t *subtree, dir string, jobs []int) (left []int) {
 	in := av.at(dir).first()
 	if in == nil || in.bundle == nil || av.planner.leader(in) == nil || av.tree.Kind(dir) != merkle.Dir {
@@ -73,7 +79,8 @@ func (av *approvals) adoptBundle(t *subtree, dir string, jobs []int) (left []int
 		}
 	}
 	if len(b.Files) > 0 {
-		av.planner.leader(in).NoteLed(time.Now()) // its next announcements may wait for this one
+		// The peer's next announcements may have waited for this one, so the wait for them starts again.
+		av.planner.leader(in).NoteLed(time.Now())
 		av.enterBundle(dir, b, "adopted", func(path string, e *merkle.Entry) {
 			av.audit.Adopted(path, e, idOf(theirs.from[0]))
 			av.sessions.AnnounceAdopted(path, &e.Version, theirs.from)

@@ -12,9 +12,13 @@ import (
 	"resonate/internal/reconcile"
 )
 
-// This file acts on the changes that a scan finds after a backup was restored: see package backupguard.
+// This file keeps a restored backup from rolling back the other machines. The folder and the index each store a
+// generation number. If one of them has an older number than expected, package backupguard records a mismatch, and
+// local changes are then judged as possible old copies. This file decides when the generation is checked, and when the
+// mismatch ends. approvals.go explains holds.
 
-// generationCheck says when the folder's generation was last checked.
+// generationCheck records when the folder's generation was last checked, so that watchForRestore reads it at most once
+// in a turn.
 type generationCheck struct {
 	inThisTurn bool
 	at         time.Time
@@ -23,7 +27,8 @@ type generationCheck struct {
 // generationInterval is how often the generation is checked while nothing changes, if the loop is awake.
 const generationInterval = markerInterval / 2
 
-// watchForRestore looks for signs that a backup is being restored, before a change is judged.
+// watchForRestore runs before the change c is judged. It checks the generation, and shows c to backupguard, because a
+// restore tool may replace users' files before it reaches the generation file.
 func (av *approvals) watchForRestore(c *change) {
 	if !av.catalog.Scanned() {
 		return
@@ -37,7 +42,8 @@ func (av *approvals) watchForRestore(c *change) {
 	}
 }
 
-// checkGeneration checks whether the folder's generation has gone back. If so, it judges the waiting changes again.
+// checkGeneration checks whether the folder has got an older generation. If so, it judges the accepted but unpublished
+// changes again, because they may have come from the backup too.
 func (av *approvals) checkGeneration(now time.Time) {
 	av.generationChecked = generationCheck{inThisTurn: true, at: now}
 	if !av.backups.NoticeRestore(now) {
@@ -51,7 +57,8 @@ func (av *approvals) checkGeneration(now time.Time) {
 	}
 }
 
-// checkForRestoredBackup does the timed work. It runs after the changes of a turn were published.
+// checkForRestoredBackup runs once in each turn, after publishing. It expires backupguard's timeouts, checks the
+// generation when that is due, and advances the mismatch.
 func (av *approvals) checkForRestoredBackup(now time.Time) {
 	av.backups.NoteSynced()
 	wait, waits := av.backups.Expire(now)
@@ -72,19 +79,29 @@ func (av *approvals) checkForRestoredBackup(now time.Time) {
 	}
 }
 
-// settleMismatch ends the judging when all files are read, and the mismatch when nothing of it is held any more.
+// settleMismatch advances the check for a restored backup. It marks the scan as finished once all files are hashed, and
+// clears the mismatch once none of its changes is held. If the index is older than the folder, it first waits until a
+// peer has the same tree, because only then is it known which files the peers have newer versions of.
 func (av *approvals) settleMismatch() {
 	switch m := &av.backups.Mismatch; {
 	case m.Kind == 0 || av.backups.Restoring() || av.backlog.busy(scanning|reconcile.Hashing):
 		return
 	case m.Kind == index.OldState && av.equalToAny():
-		av.decideForgotten()
-		*m = index.Mismatch{Kind: index.Together} // until the deletions that it has held are decided
+		av.decideOldStateChanges()
+		*m = index.Mismatch{Kind: index.Together} // this lasts until the user has decided the held deletions
 	case m.Kind == index.OldState:
 		return
 	case !m.Scanned:
 		m.Scanned = true
-		av.reportOldCopy()
+		n := 0 // the reasons HeldGoneBack and HeldOutdated are reported where they are found
+		for _, h := range av.paths.holds() {
+			if h.ofCopy() && !h.Reverting && h.Reason != index.HeldGoneBack && h.Reason != index.HeldOutdated {
+				n++
+			}
+		}
+		if n > 0 {
+			av.reportHeld(hold.Hold{Reason: index.HeldOldCopy}, n)
+		}
 	case av.paths.any(onHold, func(path string) bool { return av.at(path).held.ofCopy() }):
 		return
 	default:
@@ -94,9 +111,10 @@ func (av *approvals) settleMismatch() {
 	av.loop.WakeIn(0)
 }
 
-// decideForgotten sends the files of which a peer with the same tree has announced no newer version. It leaves the
-// missing ones to the user: the state may have forgotten that they were unselected, ignored or evicted.
-func (av *approvals) decideForgotten() {
+// decideOldStateChanges decides the changes that were held because the index is older than the folder. A peer now has
+// the same tree, so no newer version is coming for them. Existing files are released for publishing. Missing files need
+// approval, because the old index may not know that they were unselected, ignored or evicted.
+func (av *approvals) decideOldStateChanges() {
 	for path, h := range av.paths.holds() {
 		switch {
 		case !h.awaitsPeer():
@@ -105,18 +123,5 @@ func (av *approvals) decideForgotten() {
 		default:
 			av.release(path).old = true
 		}
-	}
-}
-
-// reportOldCopy logs how many changes need a decision.
-func (av *approvals) reportOldCopy() {
-	n := 0
-	for _, h := range av.paths.holds() {
-		if h.ofCopy() && !h.Reverting && h.Reason != index.HeldGoneBack && h.Reason != index.HeldOutdated {
-			n++
-		}
-	}
-	if n > 0 {
-		av.reportHeld(hold.Hold{Reason: index.HeldOldCopy}, n)
 	}
 }

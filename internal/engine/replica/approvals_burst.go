@@ -14,55 +14,72 @@ import (
 	"resonate/pkg/appfiles"
 )
 
-// This file puts the deletions and rewrites before the reconcile.Guard, and holds those that are a burst.
+// This file detects a burst: so many deletions and rewrites in a short time that they may be an accident.
+// reconcile.Guard does the counting, and answers Go, Postpone or Hold. This file gives it the numbers, leaves out
+// harmless changes such as renames and git checkouts, and holds the burst. approvals.go explains holds.
+//
+// A burst is only recognized once it is large, so its first changes may be published already: see approvals_sent.go.
 
-// A burstGuard decides whether deletions and rewrites are held, once it has seen all their events.
+// A burstGuard is a reconcile.Guard with the state that checkBurst keeps between turns.
 type burstGuard struct {
 	reconcile.Guard
-	lastFound    time.Time // when the last deletion or rewrite was found
-	checkBurstAt time.Time // when to ask the guard again about waiting changes; zero: none waits
-	draining     bool      // a flush of the watcher is running
-	drainedUpTo  time.Time // all events up to then have been seen
+	// lastFound is when the last deletion or rewrite was found.
+	lastFound time.Time
+	// checkBurstAt is when to ask the guard again about postponed changes, or zero if no time is set.
+	checkBurstAt time.Time
+	// draining is true while a worker waits for the watcher to deliver its pending events.
+	draining bool
+	// drainedUpTo is the time up to which the loop has received all events.
+	drainedUpTo time.Time
 
-	waits       bool         // the last verdict was to wait
-	began       time.Time    // when the changes began to wait
-	stampBefore merkle.Stamp // the last one that was issued before the changes began to wait
+	// waits is true if the last verdict was Postpone.
+	waits bool
+	// began is when the current changes were first judged.
+	began time.Time
+	// stampBefore is the last stamp that this node had issued at that time.
+	stampBefore merkle.Stamp
 }
 
-// checkBurst returns the verdict on deletions and rewrites, and those of them that count towards a burst.
+// checkBurst decides whether the unpublished deletions and rewrites in guarded are published, postponed or held.
+// counted has those that the verdict counts: with Hold they are the burst, and with Go they count towards a later one.
 func (av *approvals) checkBurst(guarded []*change, now time.Time) (_ reconcile.Verdict, counted []*change) {
 	if !av.guard.waits {
 		av.guard.began, av.guard.stampBefore = now, av.catalog.Stamps.Last()
 	}
 	counted = guarded
-	waiting := av.toJudge(counted, now)
-	verdict, again := av.guard.Judge(waiting, now)
+	waiting := av.countForGuard(counted, now)
+	verdict, retryIn := av.guard.Judge(waiting, now)
+	// A file that looks deleted may have been renamed, with the event for its new name still to come. A hold would
+	// remain after that event, so the verdict waits for it.
 	mayBeMoved := func(c *change) bool { return c.attrs == nil && av.scanner.awaitsEvents(c.path) }
-	if verdict == reconcile.Hold && slices.ContainsFunc(guarded, mayBeMoved) { // a hold would outlast the proof of a move
+	if verdict == reconcile.Hold && slices.ContainsFunc(guarded, mayBeMoved) {
 		av.guard.waits, av.guard.checkBurstAt = true, time.Time{}
 		return reconcile.Postpone, guarded // the loop takes a turn when explainOrigins has the events
 	}
-	if verdict == reconcile.Hold { // unless the files were only moved, or git has them
+	if verdict == reconcile.Hold { // count again, without renames and git's routine work
 		var busy bool
 		counted, busy = av.notRoutine(av.notMoved(guarded))
-		waiting = av.toJudge(counted, now)
-		verdict, again = av.guard.Judge(waiting, now)
-		if verdict == reconcile.Hold && busy && av.guard.IsRecentHold(av.guard.lastFound, now) { // its lock file may be stale
-			verdict, again = reconcile.Postpone, gitPollInterval
+		waiting = av.countForGuard(counted, now)
+		verdict, retryIn = av.guard.Judge(waiting, now)
+		// Wait for git to finish, but not for ever: its lock file may be stale.
+		if verdict == reconcile.Hold && busy && av.guard.IsRecentHold(av.guard.lastFound, now) {
+			verdict, retryIn = reconcile.Postpone, gitPollInterval
 		}
 	}
 	if av.guard.checkBurstAt = (time.Time{}); verdict == reconcile.Postpone {
-		av.guard.checkBurstAt = now.Add(again)
+		av.guard.checkBurstAt = now.Add(retryIn)
 	}
+	// The guard takes a pause between deletions for their end. But the pause may only mean that the watcher lags behind
+	// a running rm -rf, so its pending events are collected first.
 	mayGrow := av.guard.Burst != reconcile.Burst{} && waiting.Deletions > waiting.Recreated
 	if verdict == reconcile.Go && mayGrow && !av.drained(av.guard.lastFound) {
-		verdict, again = reconcile.Postpone, maxDrain
+		verdict, retryIn = reconcile.Postpone, maxDrain
 	}
 	av.guard.waits = verdict == reconcile.Postpone
 	if av.guard.waits {
-		av.loop.WakeIn(again)
+		av.loop.WakeIn(retryIn)
 	} else if verdict == reconcile.Go {
-		counted = av.stillCounting(counted, waiting)
+		counted = av.countingForLater(counted, waiting)
 	}
 	return verdict, counted
 }
@@ -75,12 +92,13 @@ func inRepository(c *change) bool {
 	return u.Kind == appfiles.Git
 }
 
-// notRoutine returns guarded without the changes that are git's routine work. It lets those pass, and makes the guard
-// forget such changes that have passed already. busy reports that git has not finished.
+// notRoutine returns guarded without the changes that are git's routine work, such as a checkout. It marks those as
+// checked, and has the guard stop counting the ones that were published already. busy reports that git has not
+// finished.
 func (av *approvals) notRoutine(guarded []*change) (rest []*change, busy bool) {
 	routine, busy := av.git.Indexes.Routine(av.tree, append(pathsOf(guarded), av.guard.Recent()...))
 	av.guard.Discount(routine)
-	av.checkSaved(av.sent.List.Discount(routine))
+	av.logIfUnsaved(av.sent.List.Discount(routine))
 	for _, c := range guarded {
 		if c.burstChecked = routine[c.path] && !av.catalog.MayMeanFreeing(c.path); !c.burstChecked {
 			rest = append(rest, c)
@@ -89,15 +107,16 @@ func (av *approvals) notRoutine(guarded []*change) (rest []*change, busy bool) {
 	return rest, busy
 }
 
-// toJudge sums up changes for the guard.
-func (av *approvals) toJudge(guarded []*change, now time.Time) reconcile.Waiting {
+// countForGuard counts the changes in guarded, and the held changes that belong to the same burst, for
+// reconcile.Guard.Judge.
+func (av *approvals) countForGuard(guarded []*change, now time.Time) reconcile.Waiting {
 	if len(guarded) == 0 {
 		return reconcile.Waiting{} // not worth counting the folder's files
 	}
 	w := reconcile.Waiting{Last: av.guard.lastFound, Total: triage.FilesHere(av.tree, av.rules.Selection())}
-	early, again := false, false
+	early, changedAgain := false, false
 	for _, c := range guarded {
-		early, again = early || c.early, again || av.at(c.path).is(reverted)
+		early, changedAgain = early || c.early, changedAgain || av.at(c.path).is(reverted)
 		if c.attrs == nil {
 			w.Deletions++
 			if av.catalog.MayMeanFreeing(c.path) {
@@ -119,7 +138,7 @@ func (av *approvals) toJudge(guarded []*change, now time.Time) reconcile.Waiting
 	for _, h := range av.paths.holds() {
 		switch {
 		case !h.file || !h.Is(hold.Burst):
-		case h.Reverting && !again: // it counts if a restored file has changed again
+		case h.Reverting && !changedAgain: // it counts if a restored file has changed again
 		case h.Reverting, av.guard.IsRecentHold(h.Began(), now):
 			w.Held++
 		case early:
@@ -129,7 +148,7 @@ func (av *approvals) toJudge(guarded []*change, now time.Time) reconcile.Waiting
 	return w
 }
 
-// holdBurst holds a burst until the user decides.
+// holdBurst holds the changes of a burst for approval, and tells the user.
 func (av *approvals) holdBurst(burst []*change, now time.Time) {
 	why := hold.New(index.HeldBurst, now)
 	if slices.ContainsFunc(burst, func(c *change) bool { return c.attrs == nil && av.catalog.MayMeanFreeing(c.path) }) {
@@ -137,7 +156,7 @@ func (av *approvals) holdBurst(burst []*change, now time.Time) {
 	}
 	files, began := 0, av.guard.began
 	for _, c := range burst {
-		if c.early { // the last run may have sent the first part
+		if c.early { // the previous run may have published the start of this burst
 			began = av.started
 		}
 		if av.holdChange(c, why).file {
@@ -146,7 +165,7 @@ func (av *approvals) holdBurst(burst []*change, now time.Time) {
 	}
 	av.holdUnits()
 	av.noteBurst()
-	av.checkSaved(av.sent.List.Held(began, now))
+	av.logIfUnsaved(av.sent.List.Held(began, now))
 	av.reportHeld(why, files)
 }
 
@@ -158,10 +177,11 @@ func pathsOf(changes []*change) []string {
 	return paths
 }
 
-// maxDrain bounds how long deletions wait for what the watcher has not handed over yet.
+// maxDrain is the longest that deletions wait for the watcher to deliver its pending events.
 const maxDrain = 100 * time.Millisecond
 
-// drained reports whether the loop has seen all events up to a time. If not, it asks the watcher, which may lag.
+// drained reports whether the loop has received all events up to a time. If not, it starts a worker that flushes the
+// watcher and then wakes the loop.
 func (av *approvals) drained(upTo time.Time) bool {
 	if av.guard.drainedUpTo.After(upTo) {
 		return true
@@ -189,7 +209,8 @@ func (av *approvals) drained(upTo time.Time) bool {
 	return false
 }
 
-// notMoved returns guarded without the deletions of files that are there under another name.
+// notMoved returns guarded without the deletions of files that still exist under another name. The other name may be
+// synced, changed, or still being read.
 func (av *approvals) notMoved(guarded []*change) (out []*change) {
 	moves, early := triage.NewMoves(), slices.ContainsFunc(guarded, func(c *change) bool { return c.early })
 	for path, rec := range av.catalog.AllRecords() {
@@ -216,8 +237,9 @@ func (av *approvals) notMoved(guarded []*change) (out []*change) {
 	return out
 }
 
-// stillCounting returns those of the passed changes that add to later ones. It spares a few changes the search.
-func (av *approvals) stillCounting(passed []*change, w reconcile.Waiting) []*change {
+// countingForLater returns those of the passed changes that count towards a later burst. Renames and git's routine work
+// do not. Finding those is expensive, so all changes count while they are too few to matter.
+func (av *approvals) countingForLater(passed []*change, w reconcile.Waiting) []*change {
 	if !av.guard.Many(w) {
 		return passed
 	}

@@ -14,15 +14,22 @@ import (
 	"resonate/merkle"
 )
 
-// A disk reports a failed write only once. The next sync(2) succeeds although the data are lost, and reads succeed
-// while the data are in memory. So after an error the node suspects all files that were written since the last good
-// sync. After the next good sync it reads them from the disk itself. A file that differs from its synced entry is then
-// no edit. The node restores the synced content, from memory if it is still there, or else from a peer.
+// This file recovers from a failed write to the disk. The kernel reports the failure only once. The next sync(2)
+// succeeds although the data are lost, and reads succeed while the data are still in the page cache. Later the file
+// would have other content, and that would be published as an edit. So:
+//
+//  1. When the sync before a commit to the index fails, all files of that commit become suspect. So do those of
+//     later commits, up to and including the first one whose sync succeeds.
+//  2. After that sync, a worker reads the suspect files from the disk itself.
+//  3. A file that differs from its synced entry is held as damaged. Its synced content is restored, from memory if
+//     it is still there, and otherwise from a peer.
 
-// rereadState is the loop's state of these suspected files.
+// rereadState is the progress of that recovery. The suspect files are in ledger.reread.
 type rereadState struct {
-	unsynced bool // the last sync has failed
-	reading  bool
+	// unsynced is true if a sync has failed, and no commit has succeeded since.
+	unsynced bool
+	// reading is true while a worker reads the suspect files.
+	reading bool
 }
 
 // A syncError reports that what was written may not be on the disk.
@@ -34,16 +41,17 @@ type syncError struct {
 func (e *syncError) Error() string { return fmt.Sprintf("sync %s: %v", e.dir, e.cause) }
 func (e *syncError) Unwrap() error { return e.cause }
 
-// synced handles the result of a group's sync.
+// synced is called with the result of each commit to the index, and the changes in it. It marks their files as suspect
+// after a failed sync, and starts to read them after a successful commit.
 func (av *approvals) synced(err error, changes []index.Change) {
 	d := &av.rereads
 	if _, ok := errors.AsType[*syncError](err); ok {
 		d.unsynced = true
 	}
-	if d.unsynced { // the first group after the failure, too: its files may have been written before
+	if d.unsynced { // the first good commit counts too: its files may predate the failure
 		for path := range catalog.Paths(changes) {
 			if av.catalog.CurrentDisk(path).Kind == merkle.File && !av.reread.Has(path, reread.FailedSync) {
-				av.reread.AfterSync(path) // the index has it as suspect, so that a kill changes nothing
+				av.reread.AfterSync(path) // this is stored, so the file stays suspect after a kill
 				av.markChanged(path)
 			}
 		}
@@ -55,7 +63,7 @@ func (av *approvals) synced(err error, changes []index.Change) {
 	}
 }
 
-// rereadSuspects reads the suspected files on another goroutine.
+// rereadSuspects reads the suspect files on a worker, and passes each result to checkReread on the loop.
 func (av *approvals) rereadSuspects() {
 	d := &av.rereads
 	if d.reading || av.reread.Len(reread.FailedSync) == 0 {
@@ -91,17 +99,18 @@ func (av *approvals) rereadSuspects() {
 	})
 }
 
-// trust ends a suspicion.
+// trust removes path from the files that are suspect because of a failed sync.
 func (av *approvals) trust(path string) {
 	av.reread.Remove(path, reread.FailedSync)
 	av.markChanged(path)
 }
 
-// checkReread acts on a suspected file that was read. If it has changed, it is checked again when that is published.
+// checkReread handles a suspect file that was read from the disk. It trusts an intact file, and restores a damaged one.
+// A file that a program or a peer has changed during the read stays suspect, and is read again after the next commit.
 func (av *approvals) checkReread(it *check.Reread) {
 	rec := av.catalog.Record(it.Path)
 	switch {
-	// an unreadable file is reported when it changes
+	// An unreadable file is trusted too. The scanner reports it when it next changes.
 	case it.Good || it.Err != nil && !errors.Is(it.Err, errChangedHere):
 		av.trust(it.Path)
 		return
@@ -109,7 +118,7 @@ func (av *approvals) checkReread(it *check.Reread) {
 		av.catalog.CommitLater()
 		return
 	case it.Data == nil && av.tick.IsCoarse() && av.tick.Racy(it.Disk): // a program's write would not show in the times
-		av.dropDisk(it.Path) // so both versions are kept
+		av.dropDisk(it.Path) // the file may be an edit, so it is treated as a conflict and both are kept
 		av.trust(it.Path)
 		av.markForScan(it.Path)
 		return

@@ -15,9 +15,11 @@ import (
 	"resonate/pkg/appfiles"
 )
 
-// A burst of deletions and rewrites is held for approval. A change that is being undone is held until it is replaced.
+// This file has the transitions of a held change: holding, releasing and undoing it. approvals.go explains the states,
+// and ledger_held.go has the type.
 
-// holdChange holds a change instead of publishing it. A hold without a time begins now.
+// holdChange makes c the held change of its path, so that it is not published. If why has no start time, the hold
+// begins now.
 func (av *approvals) holdChange(c *change, why hold.Hold) *heldChange {
 	why.Since = cmp.Or(why.Since, time.Now().UnixNano())
 	h := &heldChange{Hold: why, file: av.isDestructive(c)}
@@ -29,19 +31,21 @@ func (av *approvals) holdChange(c *change, why hold.Hold) *heldChange {
 	return h
 }
 
-// isBack reports whether the user has restored the synced version of a file that a burst deleted or rewrote.
+// isBack reports whether c puts back the synced content of a path whose change h is held as a burst or an old copy. The
+// hold is then no longer needed.
 func (av *approvals) isBack(h *heldChange, c *change) bool {
 	mine := av.tree.Get(c.path)
 	return (h.ofBurst() || h.ofCopy()) && c.attrs != nil && mine.Live() && c.attrs.Kind == mine.Kind && !av.isDestructive(c)
 }
 
-// beginHold holds a change, and starts to undo it if the hold says so.
+// beginHold holds c for the reason that package triage has found. If why.Reverting is set, it also starts to undo c.
 func (av *approvals) beginHold(c *change, why hold.Hold) {
 	if av.o.Mode == Receive && !why.Reverting {
 		av.holdLocal(c, why)
 		return
 	}
 	h := av.holdChange(c, why)
+	// undo skips a change that is already marked as reverting, so the flag is left for undo to set.
 	h.Reverting = false
 	if isNew := why.Since == 0; isNew && why.Is(hold.OtherDisk) && h.file {
 		av.heldForDisk, av.diskReason = av.heldForDisk+1, why.Reason
@@ -55,14 +59,15 @@ func (av *approvals) beginHold(c *change, why hold.Hold) {
 	}
 }
 
-// reportHeld logs and announces that so many files have been held, and need the user.
+// reportHeld logs a warning and sends an event, saying that a number of files are held and need the user's decision.
 func (av *approvals) reportHeld(why hold.Hold, files int) {
 	av.audit.Emit(control.Event{Kind: control.EventHeld, Count: uint64(files), Cause: why.Cause()})
 	av.log.Warn(why.Cause()+": held, not sent to any peer",
 		"files", files, "remedy", "review them with resonate held, then run resonate held approve or resonate held revert")
 }
 
-// heldList returns what is held, for the user.
+// heldList returns the list that resonate held shows, sorted by path. It includes the published changes of a burst that
+// are being reverted.
 func (av *approvals) heldList() []control.Held {
 	out := make([]control.Held, 0, av.paths.count(onHold))
 	_, sent := av.sent.List.CountHeld(func(path string) bool { return !av.tree.Get(path).Live() })
@@ -78,8 +83,9 @@ func (av *approvals) heldList() []control.Held {
 	return out
 }
 
-// choose returns the held paths at and below the given ones, with the rest of their units. Without paths it returns all
-// that need not be named.
+// choose returns the held paths that an approval or revert of paths covers: those at and below them, and the other held
+// files of their repositories and databases. Without paths it returns all held paths, except those for which
+// hold.Hold.NeedsPath is true.
 func (av *approvals) choose(paths []string) map[string]bool {
 	chosen, covers := make(map[string]bool), folder.Below(paths...)
 	for path, h := range av.paths.holds() {
@@ -91,8 +97,10 @@ func (av *approvals) choose(paths []string) map[string]bool {
 	return chosen
 }
 
-// release turns the held change at a path into an ordinary one, and returns it. A receive-only node drops it instead,
-// and holds it again when it next scans the path.
+// release ends the hold of a path, queues its change for publishing, and returns the change. There are three
+// exceptions. A receive-only node drops the change, and holds it again at the next scan. A path that clashes with an
+// unselected repository or database is reported. A file that has the name of an unselected version becomes a conflict
+// copy.
 func (av *approvals) release(path string) *change {
 	c := av.at(path).held.change
 	c.burstChecked = true
@@ -109,7 +117,8 @@ func (av *approvals) release(path string) *change {
 	return c
 }
 
-// revert undoes the held changes at and below the given paths, or all.
+// revert undoes the held changes at and below paths, or all of them if paths is empty. It also undoes the part of their
+// burst that was already published, and returns the number of changes.
 func (av *approvals) revert(paths []string) int {
 	if len(paths) == 0 {
 		paths = []string{""}
@@ -121,7 +130,7 @@ func (av *approvals) revert(paths []string) int {
 	n += av.revertSent(paths, ofBurst && !av.holdsBurst(), rewrites)
 	if deletions && !av.paths.any(onHold, av.isBurstDeletion) { // an edit that stays held must not keep the sent files deleted
 		sent, err := av.sent.List.RevertDeletions()
-		av.checkSaved(err)
+		av.logIfUnsaved(err)
 		n += sent
 	}
 	if n > 0 {
@@ -132,7 +141,9 @@ func (av *approvals) revert(paths []string) int {
 	return n
 }
 
-// undo restores the synced versions of held paths, which are sorted, and moves the local files to the history.
+// undo starts to restore the synced versions of held paths, which must be sorted, and returns how many it has handled.
+// A local file without a synced version moves to the history at once, and any other when its synced version replaces
+// it.
 func (av *approvals) undo(paths []string) (n int) {
 	var synced, created []string
 	for _, path := range paths {
@@ -142,35 +153,38 @@ func (av *approvals) undo(paths []string) (n int) {
 			created = append(created, path)
 		}
 	}
-	n = av.applier.dismissAll(created) // first: they may be in a directory that becomes a file again
+	n = av.applier.dismissAll(created) // these go first: their directory may have to become a file again
 	for _, path := range synced {
 		av.backlog.reinstate(path)
 	}
 	return n + len(synced)
 }
 
-// undoesToo handles a path that has changed again while an earlier change is being undone. It returns false if c has
-// new content to keep. If the path was empty or held crash remnants, c then counts as concurrent with the synced
-// version.
-func (av *approvals) undoesToo(h *heldChange, c *change) bool {
+// staysHeldDuringUndo handles a new change c at a path whose held change h is being undone. It returns true if c stays
+// held, which is usually because it has no new content and is undone too. Otherwise it cancels the undo, and c is
+// judged like any other change.
+func (av *approvals) staysHeldDuringUndo(h *heldChange, c *change) bool {
 	if !av.holdsNew(c) || h.attrs != nil && merkle.SameContent(&merkle.Entry{Attributes: *h.attrs}, &merkle.Entry{Attributes: *c.attrs}) {
 		h.note(c)
-		av.markChanged(c.path) // the index has its fingerprint
+		av.markChanged(c.path) // the index stores a fingerprint of the change that is being undone
 		av.resume(c.path)
 		return true
 	}
 	av.leaveToUser(c.path)
-	if _, role := av.heldUnits.Of(c.path); role == appfiles.Journal && h.ofCopy() { // it has to hold back the database that will be written from it
+	if _, role := av.heldUnits.Of(c.path); role == appfiles.Journal && h.ofCopy() { // a held journal also holds its database
 		av.holdChange(c, hold.New(h.Reason, h.Began()))
 		return true
 	}
+	// The user has written c without seeing the synced version. Without its record, c counts as concurrent with that
+	// version, so both are kept.
 	if h.attrs == nil || h.Reason == index.HeldCrashRemnant || h.ofCopy() {
 		av.dropDisk(c.path)
 	}
 	return false
 }
 
-// leaveToUser ends the hold on a path that a user has written to, and cancels restoring its synced version.
+// leaveToUser ends the hold of a path and leaves the local file as it is: it cancels any restore of the synced version,
+// and the file is no longer suspect.
 func (av *approvals) leaveToUser(path string) {
 	av.dropHold(path)
 	av.backlog.withdraw(path)

@@ -4,8 +4,10 @@ import (
 	"resonate/internal/engine/safety/hold"
 )
 
-// reportMissingDisk tells the user of the changes that were held because a disk seems to have gone or come, once all
-// are found.
+// This file reports the changes that are held because a disk of a pool may have dropped out or returned. Packages
+// capacity and ctimecheck detect that, and approvals.go explains holds.
+
+// reportMissingDisk reports those changes in one message, when no scan is due that could find more of them.
 func (av *approvals) reportMissingDisk() {
 	if av.scanner.scanIsDue() {
 		return

@@ -8,9 +8,10 @@ import (
 	"resonate/internal/network/members"
 )
 
-// A receive-only node holds and reports each local change. A held change is in no tree, so the trees still become equal
-// and no node waits for it. The user may revert it, which moves the local file to the history. A peer's newer
-// version replaces it, because a backup follows its original, but not its content: see apply_local.go.
+// A receive-only node holds and reports each local change. A held change is not in the tree, so the trees still become
+// equal and no node waits for it. The user may revert the change, which moves the local file to the history. A peer's
+// newer version replaces it too, because a backup must follow its original. apply_local.go then keeps locally edited
+// content as a conflict copy. approvals.go explains holds.
 
 var errOnlyReceives = errors.New("this node is receive-only, and sends no changes: undo them with resonate held revert, or change that with resonate config set mode=both")
 

@@ -9,24 +9,29 @@ import (
 	"resonate/internal/folder/index"
 )
 
-// A reviewHost is approvals as package firstscan needs it.
+// This file connects package firstscan, which reviews the changes from before the daemon's start as a whole. If several
+// files have gone back to earlier versions, they may come from a backup, and are held. approvals.go explains holds.
+
+// A reviewHost implements firstscan.Host.
 type reviewHost struct{ av *approvals }
 
+// Reading reports whether path is being read for a change that the review has to wait for.
 func (h reviewHost) Reading(path string) bool {
 	s := h.av.at(path).hashing
 	return s != nil && !s.resting() && (s.trigger == changecheck.ByScan || h.av.scanner.predatesStart(s.info.CTime))
 }
 
+// Candidates returns the changed files that may have gone back to an earlier version.
 func (h reviewHost) Candidates() (files []firstscan.File) {
 	av := h.av
-	if len(av.members) == 0 { // nobody has anything newer
+	if len(av.members) == 0 { // without other members, no newer version can be overwritten
 		return nil
 	}
 	for path, c := range av.paths.changes() {
 		if !c.early || c.burstChecked {
 			continue
 		}
-		if av.backlog.isRenamedFile(c) { // so it has not come from a backup
+		if av.backlog.isRenamedFile(c) { // a renamed file has not come from a backup
 			continue
 		}
 		if f, ok := firstscan.Candidate(av.catalog, path, c.attrs, c.disk, av.unclean); ok {
@@ -36,6 +41,8 @@ func (h reviewHost) Candidates() (files []firstscan.File) {
 	return files
 }
 
+// Reviewed holds the files that have gone back, unless they have changed again, and retries the incoming versions that
+// waited for the review.
 func (h reviewHost) Reviewed(back []firstscan.File) {
 	av := h.av
 	goneBack := hold.New(index.HeldGoneBack, time.Now())

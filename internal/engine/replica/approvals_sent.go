@@ -11,10 +11,12 @@ import (
 	"resonate/merkle"
 )
 
-// This file tells package burstundo what is sent of a burst, and what the user decides.
+// A burst is held only once it is large, so its first changes have already reached the peers. A revert has to undo
+// those too. Package burstundo keeps the list of these sent changes. This file adds to the list, and passes the user's
+// decisions on. approvals_burst.go detects the burst, and replica_burstundo.go restores the files.
 
-// noteSent notes deletions and rewrites that are about to be published. What the first scan has found was judged as a
-// whole, so no later burst includes it.
+// noteSent adds deletions and rewrites that are about to be published to the list. It leaves out those of the first
+// scan: they were judged as a whole, so no later burst includes them.
 func (av *approvals) noteSent(changes []*change, now time.Time) {
 	if len(changes) == 0 || av.guard.Burst == (reconcile.Burst{}) {
 		return
@@ -32,7 +34,7 @@ func (av *approvals) noteSent(changes []*change, now time.Time) {
 			sent[c.path] = one
 		}
 	}
-	av.checkSaved(av.sent.List.Sent(sent, began, now))
+	av.logIfUnsaved(av.sent.List.Sent(sent, began, now))
 }
 
 // deletedDirs returns the deletions of directories among some changes. The guard does not count those.
@@ -45,7 +47,8 @@ func (av *approvals) deletedDirs(changes []*change) (dirs []*change) {
 	return dirs
 }
 
-func (av *approvals) checkSaved(err error) {
+// logIfUnsaved logs a failure to save the list. The list in memory stays valid.
+func (av *approvals) logIfUnsaved(err error) {
 	if err != nil {
 		av.log.Debug("cannot save the sent part of a burst: after a restart, only resonate restore has it", "cause", err)
 	}
@@ -56,49 +59,52 @@ func (av *approvals) holdsBurst() bool {
 	return av.paths.any(onHold, func(path string) bool { return av.at(path).held.ofBurst() })
 }
 
-// isBurstDeletion reports whether the deletion of a held path is part of a burst, and needs approval.
+// isBurstDeletion reports whether the held change at path is a deletion that is part of a burst, and needs approval.
 func (av *approvals) isBurstDeletion(path string) bool {
 	h := av.at(path).held
 	return h.ofBurst() && h.attrs == nil
 }
 
-// revertSent follows the revert of some paths, and counts the sent changes that are taken back with it: those below the
-// paths, or all if the revert has ended the burst. rewrites is as for burstundo.List.Revert.
+// revertSent schedules the undo of the sent changes at and below paths, and returns their number. If endsBurst is true,
+// nothing of the burst needs approval any more, and all its sent changes are undone. rewrites says whether the held
+// part has rewrites: see burstundo.List.Revert.
 func (av *approvals) revertSent(paths []string, endsBurst, rewrites bool) int {
 	if endsBurst {
 		paths = []string{""}
 	}
 	n, err := av.sent.List.Revert(folder.Below(paths...), rewrites)
-	av.checkSaved(err)
+	av.logIfUnsaved(err)
 	av.sent.Wake()
 	return n
 }
 
-// approveSent leaves the sent changes below some paths as they are, and counts those that were being reverted.
+// approveSent keeps the sent changes at and below paths from being undone. It returns how many of them were scheduled
+// for an undo.
 func (av *approvals) approveSent(paths []string) int {
 	if len(paths) == 0 {
 		return 0
 	}
 	n, err := av.sent.List.Keep(folder.Below(paths...))
-	av.checkSaved(err)
+	av.logIfUnsaved(err)
 	return n
 }
 
-// expireSentChanges forgets what no revert can concern any more, and takes back what is due.
+// expireSentChanges drops the sent changes that no revert can cover any more, and starts the scheduled undos. It does
+// nothing until the first scan has found the last run's holds again, since the burst would look decided.
 func (av *approvals) expireSentChanges(now time.Time) {
 	if !av.catalog.Scanned() || av.review.Open() || av.paths.count(onHoldBefore) > 0 {
 		return
 	}
 	if av.sent.List.Awaits() && !av.holdsBurst() {
-		av.checkSaved(av.sent.List.Decided())
+		av.logIfUnsaved(av.sent.List.Decided())
 	}
 	if !av.guard.waits {
-		av.checkSaved(av.sent.List.Expire(now))
+		av.logIfUnsaved(av.sent.List.Expire(now))
 	}
 	av.sent.StartWhenDue(now)
 }
 
-// burstAmong reports whether some held paths include a part of a burst, and whether that has a rewrite.
+// burstAmong reports whether any of the held paths is part of a burst, and whether one of those is a rewrite.
 func (av *approvals) burstAmong(paths []string) (burst, rewrites bool) {
 	paths = slices.DeleteFunc(slices.Clone(paths), func(path string) bool { return !av.at(path).held.ofBurst() })
 	return len(paths) > 0, slices.ContainsFunc(paths, func(path string) bool { return av.holdsNew(av.at(path).held.change) })

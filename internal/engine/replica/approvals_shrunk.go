@@ -10,20 +10,26 @@ import (
 	"resonate/merkle"
 )
 
-// A held burst shrinks when its files return or become ignored, as when packages are installed again. It is then judged
-// again. What a user leaves of it, by approving or reverting a part, counts as a whole burst.
+// A held burst shrinks when its files return or become ignored, as when node_modules is deleted and installed again.
+// The few changes that are left should not need approval. So this file remembers the size of each held burst, and
+// releases the rest when that is small in comparison. A user's partial approval or revert is no shrinking: the rest
+// then counts as a whole burst. approvals_burst.go detects bursts.
 
-// shrinkPause is how long no hold must have ended before the rest is judged.
+// shrinkPause is the time from the last decrease in the number of holds until the remaining ones are judged.
 const shrinkPause = 3 * time.Second
 
-// heldBursts is what approvals knows of the held bursts.
+// heldBursts is the state of judgeShrunkBursts.
 type heldBursts struct {
-	sizes   hold.Sizes // before they shrank
-	holds   int        // of all kinds, in the last turn
-	judgeAt time.Time  // zero: nothing has shrunk
+	// sizes has the original size of each held burst.
+	sizes hold.Sizes
+	// holds is how many changes were held in the last turn, for any reason.
+	holds int
+	// judgeAt is when the bursts are judged again, or zero if none has shrunk.
+	judgeAt time.Time
 }
 
-// burstSizes counts the synced files that are held as a burst, also by the last run.
+// burstSizes counts the synced files in each held burst. That includes the last run's holds that the scan has not
+// reached yet.
 func (av *approvals) burstSizes() hold.Sizes {
 	sizes := make(hold.Sizes)
 	for _, flag := range []pathFlag{onHold, onHoldBefore} {
@@ -37,21 +43,23 @@ func (av *approvals) burstSizes() hold.Sizes {
 	return sizes
 }
 
-// measureBursts takes the held changes for whole bursts: at the start, and after a user's decision.
+// measureBursts makes the current sizes of the held bursts their original sizes. It is called at the start, and after a
+// user's decision.
 func (av *approvals) measureBursts() { av.bursts.sizes = av.burstSizes() }
 
-// noteBurst adds the holds that have just begun to the sizes.
+// noteBurst records the size of a newly held burst, and keeps the original sizes of the older ones.
 func (av *approvals) noteBurst() {
 	before := av.bursts.sizes
 	av.measureBursts()
 	maps.Copy(av.bursts.sizes, before)
 }
 
-// judgeShrunkBursts releases what is left of the bursts that are none any more.
+// judgeShrunkBursts releases the remaining changes of each burst that has shrunk so far that it no longer counts as
+// one.
 func (av *approvals) judgeShrunkBursts(now time.Time) {
 	b, holds := &av.bursts, av.paths.count(onHold)+av.paths.count(onHoldBefore)
 	starting := !av.catalog.Scanned() || av.review.Open() || av.paths.count(onHoldBefore) > 0
-	if starting { // a pass ends soon after that
+	if starting { // judge without delay after the start, because a pass ends soon
 		b.judgeAt = now
 	} else if holds < b.holds && (b.judgeAt.IsZero() || b.judgeAt.After(now)) {
 		b.judgeAt = now.Add(shrinkPause)
@@ -73,7 +81,9 @@ func (av *approvals) judgeShrunkBursts(now time.Time) {
 		return
 	}
 	for path, h := range av.paths.holds() {
-		_, isCounted := b.sizes[h.Since] // else it was held later with its directory or database, and is again if need be
+		// A hold without a size was added later, along with its directory or database. It is released too, and
+		// holdUnits holds it again if that is still needed.
+		_, isCounted := b.sizes[h.Since]
 		if h.Reason == index.HeldBurst && !h.Reverting && (ended[h.Since] || !isCounted) {
 			chosen[path] = true
 		}

@@ -8,10 +8,11 @@ import (
 	"resonate/internal/engine/safety/triage"
 )
 
-// The scan only records what it finds. This file decides which of those changes wait to be published. The others are
-// ignored, held, undone or adopted.
+// The scanner only records the changes that it finds. This file judges each of them, and either accepts it for
+// publishing, or ignores, holds, undoes or adopts it. Package triage has the rules, and approvals.go explains the
+// states.
 
-// triageFound handles the changes that were found since its last call.
+// triageFound judges the changes that were found since its last call. Judging one may find more, which it judges too.
 func (av *approvals) triageFound() {
 	for i := 0; i < len(av.findings); i++ {
 		c := av.findings[i]
@@ -29,7 +30,7 @@ func (av *approvals) triageFound() {
 	av.findings = nil
 }
 
-// accept reports whether a change is to be published. Otherwise it has dealt with it.
+// accept reports whether c is to be published. If not, accept has already ignored, held, undone or adopted it.
 func (av *approvals) accept(c *change) bool {
 	if av.scanner.ignoresChange(c) {
 		av.scanner.recordIgnored(c.path)
@@ -41,7 +42,7 @@ func (av *approvals) accept(c *change) bool {
 	if c.attrs == nil {
 		av.deletions.Found(av.tree.Get(c.path), time.Now())
 	}
-	if av.mountLocks.InSection(c.path) { // the lock's next holder needs it, so it is never held
+	if av.mountLocks.InSection(c.path) { // a change under a program's lock is no burst: the next holder needs it
 		c.burstChecked = true
 		if av.at(c.path).held.ofBurst() {
 			av.leaveToUser(c.path)
@@ -54,7 +55,7 @@ func (av *approvals) accept(c *change) bool {
 		}
 	case h == nil, h.staysHeld():
 	case h.Reverting:
-		if av.undoesToo(h, c) {
+		if av.staysHeldDuringUndo(h, c) {
 			return false
 		}
 	case av.isBack(h, c):
@@ -70,7 +71,8 @@ func (av *approvals) accept(c *change) bool {
 	return !av.withhold(c) && !av.adoptFound(c)
 }
 
-// noteAccepted notes what a change has to wait for: the review of the first scan, the guard, and its directory.
+// noteAccepted records what an accepted change may have to wait for: the review of the first scan, the burst check, and
+// the change of its directory.
 func (av *approvals) noteAccepted(c *change) {
 	av.scanner.noteEarly(c)
 	if av.isDestructive(c) {
@@ -92,6 +94,7 @@ func (av *approvals) triage() triage.Rules {
 	}
 }
 
+// forTriage describes c for package triage.
 func (av *approvals) forTriage(c *change) triage.Change {
 	return triage.Change{
 		Path: c.path, Attrs: c.attrs, Disk: c.disk, Blocks: c.blocks, Cause: c.cause, Trigger: c.trigger, Judged: c.burstChecked,
@@ -99,7 +102,7 @@ func (av *approvals) forTriage(c *change) triage.Change {
 	}
 }
 
-// withhold acts on the verdict of package triage, and reports whether that keeps a change from being published.
+// withhold asks package triage about c, and carries out the verdict. It returns true if c is not to be published.
 func (av *approvals) withhold(c *change) bool {
 	av.watchForRestore(c)
 	rules := av.triage()

@@ -9,12 +9,14 @@ import (
 	"resonate/pkg/text/quote"
 )
 
-// A repository or a database is held as a whole: see hold.Units.
+// The files of a git repository or a database are only of use together, so they are held as a whole. hold.Units has the
+// rules, and this file applies them. approvals.go explains holds.
 
-// holdUnits holds the waiting changes that were found before another file of their unit was held.
+// holdUnits holds the accepted changes whose repository or database has since got a held file. It repeats until nothing
+// changes, because each new hold can extend to further files.
 func (av *approvals) holdUnits() {
 	rules := av.triage()
-	for before := 0; before != av.paths.count(onHold); { // one that joins may make others join
+	for before := 0; before != av.paths.count(onHold); {
 		before = av.paths.count(onHold)
 		for _, c := range av.paths.changes() {
 			if h := rules.Joins(av.forTriage(c)); h.Reason != 0 && c.provisional == nil {
@@ -24,7 +26,8 @@ func (av *approvals) holdUnits() {
 	}
 }
 
-// undoLocalDatabase reverts the database that a journal waits for on a receive-only node, which waits for no user.
+// undoLocalDatabase unblocks a peer's version of a journal that waits for a locally changed database. A receive-only
+// node never waits for its user, so it saves the database as a conflict copy and undoes the change.
 func (av *approvals) undoLocalDatabase(journal string) {
 	database := av.heldUnits.Awaited(journal, false)
 	if !av.at(database).held.staysHeld() {
@@ -58,7 +61,7 @@ func (av *approvals) checkJournals(chosen map[string]bool) error {
 	return nil
 }
 
-// hasPeersChange reports whether a peer's version waits that writes or deletes the file at path.
+// hasPeersChange reports whether path has an incoming version that is new to this node, and writes or deletes the file.
 func (av *approvals) hasPeersChange(path string) bool {
 	synced := av.tree.Get(path)
 	return slices.ContainsFunc(av.at(path).incoming, func(in *incoming) bool {

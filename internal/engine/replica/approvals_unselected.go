@@ -10,26 +10,29 @@ import (
 	"resonate/merkle"
 )
 
-// This file carries out the rules of catalog/unselected.go and catalog/unitcollision.go.
+// This file handles a file that a user creates at the name of a synced version which is not downloaded, because its
+// directory is unselected. Publishing the file would replace a version that the user has never seen.
+// catalog/unselected.go and catalog/unitcollision.go have the rules, and approvals_triage.go calls these functions.
 
-// recordAsDownloaded takes what a user has made for the equal version that was left out.
+// recordAsDownloaded records a user's new file or directory as the download of the unselected version, which it equals.
 func (av *approvals) recordAsDownloaded(c *change) {
 	av.dropHold(c.path)
 	av.recordAsFound(c)
 	av.catalog.Record(c.path).SetStandIn(c.attrs.Kind == merkle.Dir)
 }
 
-// asideRest is how long a file that cannot be set aside is left alone.
-const asideRest = time.Second
+// setAsideRetryDelay is the delay before giveUpName is tried again after a failure.
+const setAsideRetryDelay = time.Second
 
-// giveUpName renames what a user has put at the name of a version that is left out. It is sent as a conflict copy.
-// It does not wait for a writer to close the file: in the mount, that may be waiting in fsync.
+// giveUpName renames a user's file that has the name of an unselected version to a conflict copy, which is then
+// published. It does not wait for a writer to close the file: in the mount, the writer may be waiting for this in
+// fsync.
 func (av *approvals) giveUpName(c *change) {
 	copyPath, err := av.applier.setAside(c.path, nil)
 	if err != nil {
 		cause := "other machines have another file of this name, and this one cannot become a conflict copy: "
 		av.problem(c.path, cause+err.Error(), "close or rename it")
-		av.scanner.rest(c.path, &hashState{}, asideRest)
+		av.scanner.rest(c.path, &hashState{}, setAsideRetryDelay)
 		return
 	}
 	av.problem(c.path, "", "")
@@ -42,7 +45,7 @@ func (av *approvals) giveUpName(c *change) {
 	}
 }
 
-// reportClash reports the repository or database that keeps a path from being sent.
+// reportClash reports that path cannot be published, because it collides with an unselected repository or database.
 func (av *approvals) reportClash(path string) {
 	av.dropHold(path)
 	av.problems.Report(clashOwner, cmp.Or(av.catalog.Clash(path), path), catalog.ClashCause, catalog.ClashRemedy)

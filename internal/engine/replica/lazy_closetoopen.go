@@ -8,21 +8,26 @@ import (
 	"resonate/pkg/appfiles"
 )
 
-// This file connects package closetoopen to the mount and to the paths.
+// A mount shows a peer's version as soon as this node has heard of it, and makes a program that opens the file wait for
+// its arrival. Package closetoopen explains these expected versions. This file gives the mount access to them, and
+// answers that package's questions about the incoming versions.
 
-// Expectations are the versions that this node has been notified of, and that are not in the folder yet.
+// Expectations gives a mount access to the expected versions: those that this node has heard of, and that are not in
+// the folder yet.
 type Expectations struct{ lz *lazyFiles }
 
-// Expectations returns them for a mount.
+// Expectations returns the folder's expected versions.
 func (lz *lazyFiles) Expectations() Expectations { return Expectations{lz} }
 
-// An Expected describes such a version. Its Kind is merkle.Tombstone if the path is about to be deleted.
+// An Expected describes an expected version. Its Kind is merkle.Tombstone if the path is about to be deleted.
 type Expected struct {
 	Placeholder
-	Replaces bool // it is no edit of the file that has the name now
+	// Replaces is true if the version is another file than the one that has the name now, and not an edit of it.
+	Replaces bool
 }
 
-// show begins to collect the versions. The loop calls changed with the paths that are news to the mount.
+// show starts to track expected versions, and asks the peers for notices. The loop calls changed with the paths whose
+// expected version has changed.
 func (x Expectations) show(changed func(paths []string)) {
 	lz := x.lz
 	lz.loop.Post(func() {
@@ -41,7 +46,7 @@ func (x Expectations) At(path string) *Expected {
 	if v == nil {
 		return nil
 	}
-	return &Expected{*x.lz.asShown(merkle.Attributes{Kind: v.Kind, Mode: v.Mode, Size: v.Size, MTime: v.MTime, Owner: v.Owner}), v.Replaces}
+	return &Expected{*x.lz.placeholderOf(merkle.Attributes{Kind: v.Kind, Mode: v.Mode, Size: v.Size, MTime: v.MTime, Owner: v.Owner}), v.Replaces}
 }
 
 // In returns the kinds of the versions that are expected in a directory, by name. A git directory lists only what has
@@ -62,10 +67,11 @@ func (x Expectations) Await(ctx context.Context, path string) error {
 	return x.lz.closeToOpen.Await(ctx, path)
 }
 
-// Reads notes that a program opens a file for reading.
+// Reads records that a program opens a file for reading. If the program gets an outdated version, its next save counts
+// as concurrent with the newer one.
 func (x Expectations) Reads(path string) { x.lz.closeToOpen.Reads(path) }
 
-// A closeToOpenHost is lazyFiles as package closetoopen needs it.
+// A closeToOpenHost implements closetoopen.Host.
 type closeToOpenHost struct{ lz *lazyFiles }
 
 func (h closeToOpenHost) Incoming(path string) (*merkle.Entry, bool) {
@@ -94,19 +100,16 @@ func (h closeToOpenHost) Accepts(path string, isDir bool) bool {
 
 func (h closeToOpenHost) Prioritize(path string) bool {
 	lz := h.lz
-	lz.noteOpened(path)
-	lz.backlog.prioritizeAt(path)
-	if b := lz.paths.openStaged(path); b != nil {
-		lz.receiver.closeGroup(b)
-	}
-	return lz.backlog.fetcher.Canceling() || lz.paths.anyIncoming((*incoming).inProgress)
-}
-
-// noteOpened has a version that awaits its upload downloaded for a program, if it replaces another and fits the cache.
-func (lz *lazyFiles) noteOpened(path string) {
+	// On a lazy node, a newer version may be waiting outside the tree until a second machine stores it. A program now
+	// wants it, so this node downloads it if it fits.
 	for _, in := range lz.at(path).incoming {
 		if !in.want.Urgent() && lz.backlog.awaitsUpload(in, time.Now()) && lz.isNotDownloaded(path) {
 			in.opened = lz.fitsDisk(in.theirs.Size) && lz.fitsCache(in.theirs.Size)
 		}
 	}
+	lz.backlog.prioritizeAt(path)
+	if b := lz.paths.openStaged(path); b != nil {
+		lz.receiver.closeGroup(b)
+	}
+	return lz.backlog.fetcher.Canceling() || lz.paths.anyIncoming((*incoming).inProgress)
 }

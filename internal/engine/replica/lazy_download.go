@@ -10,12 +10,14 @@ import (
 	"resonate/internal/engine/subset/partial"
 )
 
-// This file downloads the files that programs wait for.
+// This file downloads the files that programs wait for. A program adds a demand (mountview_demands.go) and blocks. Each
+// turn, updateDownloads queues the demanded files, and ends the demands that have succeeded or cannot succeed, so that
+// a read fails instead of hanging. lazyfiles.go explains files on demand.
 
 // errElsewhere is what Fetch returns if no node that has the file can be reached.
 var errElsewhere = errors.New("its content is only on machines that are unreachable")
 
-// errWithheld is what it returns if those that have it ignore it.
+// errWithheld is what Fetch returns if the nodes that have the file ignore it.
 var errWithheld = errors.New("the machines that have it ignore it")
 
 // peerTimeout is how long a program waits for a peer with the file to connect.
@@ -26,7 +28,8 @@ func (lz *lazyFiles) Fetch(ctx context.Context, path string) error {
 	return lz.awaitContent(ctx, path, 0)
 }
 
-// awaitContent is Fetch. ahead is 1 if the caller does not wait for the whole file, and otherwise 0.
+// awaitContent implements Fetch. ahead is added to demand.ahead: it is 1 if the caller reads the file during the
+// download, and otherwise 0. When the last waiting caller gives up, the download is canceled.
 func (lz *lazyFiles) awaitContent(ctx context.Context, path string, ahead int) error {
 	var d *demand
 	err := lz.loop.Do(ctx, func() {
@@ -69,11 +72,12 @@ func (lz *lazyFiles) updateDownloads(now time.Time) {
 			lz.mountView.endDemand(path, fmt.Errorf("download %s: %w", path, errRulesUnread))
 		case len(queue) > 0 && queue[0].own && queue[0].withheld:
 			lz.mountView.endDemand(path, fmt.Errorf("download %s: %w", path, errWithheld))
-		case d.isGuess():
-			if len(queue) == 0 || queue[0].failed() || len(lz.peers) == 0 { // it is tried once, and silently
+		case d.isOnlyReadAhead():
+			// Read-ahead is tried once, and reports nothing.
+			if len(queue) == 0 || queue[0].failed() || len(lz.peers) == 0 {
 				lz.mountView.endDemand(path, errElsewhere)
 			}
-		case d.isReadMeanwhile() && lz.isEditedMeanwhile(path, queue):
+		case d.isReadDuringDownload() && lz.hasEditBehindDownload(path, queue):
 			lz.mountView.endDemand(path, partial.ErrEdited)
 			lz.loop.WakeIn(0)
 		case len(queue) > 0 && queue[0].noRoom != nil:
@@ -81,11 +85,11 @@ func (lz *lazyFiles) updateDownloads(now time.Time) {
 		case lz.backlog.staysLost(p.first()) && queue[0].own:
 			lz.mountView.endDemand(path, lz.backlog.lostError(queue[0]))
 		case offline && now.Sub(d.since) >= peerTimeout, len(queue) > 0 && queue[0].tries > triesToReport:
-			has := lz.holders(path)
+			holders := lz.holders(path)
 			if d.users > 0 {
-				lz.log.Warn("a program cannot read a file that is not downloaded: connect a machine that has it", "path", path, "may_have", has)
+				lz.log.Warn("a program cannot read a file that is not downloaded: connect a machine that has it", "path", path, "may_have", holders)
 			}
-			lz.mountView.endDemand(path, fmt.Errorf("%s: %w: %s", path, errElsewhere, has))
+			lz.mountView.endDemand(path, fmt.Errorf("%s: %w: %s", path, errElsewhere, holders))
 		case offline:
 			lz.loop.WakeIn(peerTimeout - now.Sub(d.since))
 		case len(queue) > 0 && !queue[0].own && lz.backlog.fromAbsent(queue[0], now):
@@ -98,16 +102,17 @@ func (lz *lazyFiles) updateDownloads(now time.Time) {
 			lz.backlog.prioritizeAt(path)
 		}
 	}
-	if started { // these are requested first
+	if started { // files that programs wait for are requested before any read-ahead
 		lz.loop.WakeIn(0)
 	} else if lz.o.Lazy {
 		lz.startReadAhead(now)
 	}
 }
 
-// isEditedMeanwhile reports whether a peer's edit in place waits behind the download of a file. Programs that
-// are reading the file see the edit sooner if it is applied without the content.
-func (lz *lazyFiles) isEditedMeanwhile(path string, queue []*incoming) bool {
+// hasEditBehindDownload reports whether the last version in the queue of a path is a peer's edit in place that waits
+// behind the download of the synced version. It is better to cancel the download then: the edit enters the tree without
+// its content, and the reading programs see it sooner.
+func (lz *lazyFiles) hasEditBehindDownload(path string, queue []*incoming) bool {
 	if len(queue) == 0 || lz.pins.Covers(path) {
 		return false
 	}
@@ -115,7 +120,8 @@ func (lz *lazyFiles) isEditedMeanwhile(path string, queue []*incoming) bool {
 	return !last.own && !last.inProgress() && !last.content.Ready() && isLaterEdit(lz.tree.Get(path), last.theirs)
 }
 
-// holders names the members that know the synced version of a path, and have not answered that they lack its content.
+// holders returns the names of the members that may have the content of a path, for a message. Those are the members
+// that are not lazy, have seen its synced version, and have not answered that they lack it.
 func (lz *lazyFiles) holders(path string) string {
 	e, members := lz.tree.Get(path), lz.otherMembers()
 	if in := lz.at(path).first(); in != nil && in.own {

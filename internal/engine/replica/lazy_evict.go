@@ -13,20 +13,23 @@ import (
 	"resonate/merkle"
 )
 
-// This file evicts one file for package cache.
+// This file evicts a file: it removes the local copy, and leaves the entry in the tree. Package cache chooses the
+// files, and makes sure that a peer stores them. lazyfiles.go explains files on demand.
 
-// A cacheHost is lazyFiles as package cache needs it.
+// A cacheHost implements cache.Host.
 type cacheHost struct{ lz *lazyFiles }
 
 func (h cacheHost) FetchPinned(path string) { h.lz.fetchPinned(path) }
 func (h cacheHost) TempName() string        { return h.lz.folder.TempName() }
 func (h cacheHost) Flush() error            { return h.lz.flusher.Now() }
 
+// Downloading returns the total sizes of the demanded files: those that somebody waits for, and those that are only
+// read ahead.
 func (h cacheHost) Downloading() (needed, ahead int64) {
 	for _, p := range h.lz.paths.with(demanded) {
 		switch in := p.first(); {
 		case in == nil:
-		case p.demand.isGuess():
+		case p.demand.isOnlyReadAhead():
 			ahead += in.theirs.Size
 		default:
 			needed += in.theirs.Size
@@ -35,7 +38,8 @@ func (h cacheHost) Downloading() (needed, ahead int64) {
 	return needed, ahead
 }
 
-// MayEvict implements cache.Host. A file with attributes that this disk refused stays: only its record has them.
+// MayEvict reports whether the file at path is a plain copy of its synced version e, with no work pending. A file with
+// attributes that this disk has refused is not evicted, because only its record has them.
 func (h cacheHost) MayEvict(path string, e *merkle.Entry) bool {
 	lz := h.lz
 	rec := lz.catalog.Record(path)
@@ -57,7 +61,8 @@ func (h cacheHost) Evict(path, temp string) error {
 	return err
 }
 
-// isAsSynced reports whether the file that was moved from path to temp has no change that is still unreported.
+// isAsSynced reports whether the file that was moved from path to temp still has the synced content and attributes, and
+// no other name.
 func (lz *lazyFiles) isAsSynced(path, temp string, recorded index.Disk) bool {
 	info, err := lz.root.Lstat(temp)
 	if err != nil || !folder.SameDisk(lz.folder.AfterMove(recorded, info), info) || info.Links != 1 {
@@ -74,7 +79,7 @@ func (lz *lazyFiles) isAsSynced(path, temp string, recorded index.Disk) bool {
 // errInUse reports that a program has a file open.
 var errInUse = errors.New("a program has it open")
 
-// evict removes a file that a peer has from the disk, by way of temp, which its intent names.
+// evict removes the local copy of path. The caller has logged an intent that names temp.
 func (lz *lazyFiles) evict(path, temp string) error {
 	if lz.root.InUse(path) || lz.applier.inOpenDatabase(path) || lz.isPassedOn(path) {
 		return errInUse
@@ -84,6 +89,8 @@ func (lz *lazyFiles) evict(path, temp string) error {
 	lz.readOnly.UndoAt(path)
 	lz.dropDisk(path)
 	rec.SetBefore(before.Before())
+	// A program may open or write the file between a check and its removal. So the file is first renamed to temp, where
+	// no program finds it, and is checked there. If it has changed or is open, it goes back.
 	res, err := lz.placer.MoveAway(placer.AwayLabels{Away: "evict.move", Back: "evict.back"}, path, temp, func() error {
 		if !lz.isAsSynced(path, temp, before.Disk()) || lz.root.InUse(temp) { // a program has just written to it or opened it
 			return errInUse
@@ -91,7 +98,7 @@ func (lz *lazyFiles) evict(path, temp string) error {
 		return nil
 	})
 	if err != nil {
-		if res.Beside == "" { // else it stays evicted
+		if res.Beside == "" { // the file is back at its path; otherwise the path stays evicted
 			*rec = before
 			lz.markChanged(path)
 		}
@@ -105,7 +112,8 @@ func (lz *lazyFiles) evict(path, temp string) error {
 	return nil
 }
 
-// passOnTime is how long a file that was downloaded for a peer stays at least. A lazy peer acknowledges it at once.
+// passOnTime is the least time that a file stays after it was downloaded for a lazy peer. Such a peer acknowledges a
+// version before it has fetched the content, so its acknowledgement proves nothing.
 const passOnTime = 5 * time.Second
 
 // isPassedOn reports whether a file was downloaded for a peer that may not have fetched it yet.

@@ -9,15 +9,19 @@ import (
 	"resonate/merkle"
 )
 
-// An operation on names needs the newest entry, and not its content. So the mount takes a version that is still being
-// transferred: the entry goes into the tree, and the file is then one that is not downloaded (lazy_placeholders.go), on
-// any node. Its download goes on as that of a synced version that the disk lacks, also after a restart. An older
-// version stays in the plain folder meanwhile, with a record that is catalog.Behind.
+// A program in the mount may want to rename or delete a file whose newest version is still being transferred. It should
+// not have to wait for a large download, since it needs only the entry. So the node "takes the entry": it puts the
+// version into the tree without its content. This happens on any node with a mount, lazy or not.
+//
+// The file then counts as not downloaded (lazy_placeholders.go). Its download continues as that of a synced version
+// which the disk lacks, also after a restart. An older version stays in the plain folder meanwhile, and its presence is
+// catalog.Behind.
 
-// takeEntryAfter is how long a version has to be on its way before its entry is taken. Most arrive sooner.
+// takeEntryAfter is how long a version must have been queued before its entry is taken. Most versions arrive sooner.
 const takeEntryAfter = 250 * time.Millisecond
 
-// maySupply reports whether a peer can be expected to send a content that none has announced.
+// maySupply reports whether a peer is likely to send the content of e. If its writer has a session, the writer must be
+// answering. Otherwise any answering peer counts.
 func (lz *lazyFiles) maySupply(e *merkle.Entry, now time.Time) bool {
 	if writer := lz.peers[e.Version.Origin().Node]; writer != nil {
 		return !writer.Silence.Absent(now)
@@ -44,12 +48,14 @@ func (lz *lazyFiles) takeEntries(covers func(string) bool) {
 	lz.closeToOpen.Update()
 }
 
-// tryTakeEntry is takeEntry for the first version of a path, if that is allowed. It drops one that is overtaken.
+// tryTakeEntry takes the entry of in, the first version of its path, if that is safe, and queues its download. If a
+// later version has overtaken in, it drops in instead.
 func (lz *lazyFiles) tryTakeEntry(in *incoming, now time.Time) {
 	if lz.o.Mode != Both || !in.awaitsBytes() || !in.standsAlone() {
 		return
 	}
 	f := lz.backlog.facts(in.path, lz.at(in.path), now)
+	// Ask what the step would be if the version were not waiting for its transfer.
 	f.Incoming.Fetching, f.Incoming.Pause, f.Incoming.Awaits = false, 0, ""
 	switch s := lz.planner.decide(&f, now); {
 	case f.Incoming.Overtaken:
@@ -77,10 +83,13 @@ func (lz *lazyFiles) takeEntry(in *incoming) {
 	lz.receiver.endIncoming(in)
 }
 
-// isRemovable reports whether the file that is expected at a path can enter the tree in the moment of its deletion.
-// That also holds for a file of a batch, or one with hard links, which must not enter early: the others end as if it
-// had been deleted after its arrival. It does not hold in a unit. The database on this disk needs its journal until it
-// is replaced, and a peer restores the git objects that a node deletes before it has seen the refs.
+// isRemovable reports whether a program may delete the file that is expected at path without waiting for it. Its entry
+// is then taken and deleted in one step.
+//
+// That is allowed in more cases than tryTakeEntry accepts. A file of a batch, or one with hard links, may be removed,
+// because the other files end up as if it had been deleted after its arrival. A file of a database or repository may
+// not. The database on this disk needs its journal until it is replaced, and a peer restores git objects that a node
+// deletes before it has seen the refs.
 func (lz *lazyFiles) isRemovable(path string) bool {
 	p, v, now := lz.at(path), lz.closeToOpen.At(path), time.Now()
 	in := p.first()
@@ -113,7 +122,9 @@ func (in *incoming) standsAlone() bool {
 	return in.order == nil && (in.inBatch == nil || in.inBatch.announced && !anyKey(in.inBatch.parts, otherFile))
 }
 
-// mayTakeEntry reports whether a peer's version, whose next step is its fetch, may enter the tree before that.
+// mayTakeEntry reports whether the peer's version in may enter the tree before its content is fetched. It must be a
+// plain creation or replacement of a file, whose content is likely to come. An older file at the path must be unchanged
+// and not in use.
 func (lz *lazyFiles) mayTakeEntry(in *incoming, f *reconcile.Facts, now time.Time) bool {
 	p := &f.LocalState
 	movedFirst, _ := lz.notes.Awaited(in.path, in.theirs)
@@ -134,8 +145,8 @@ func (lz *lazyFiles) mayTakeEntry(in *incoming, f *reconcile.Facts, now time.Tim
 	return lz.applier.checkUnused(in.path, in.theirs, lz.mountView.probe()) == nil && lz.applier.verifyUnchanged(in.path, in.theirs) == nil
 }
 
-// vacate prepares the path of a file that is not downloaded for another file, or for none: its download ends, and an
-// older version goes to the history.
+// vacate prepares the path of a file that is not downloaded for its deletion or replacement. It cancels the download,
+// and moves any older version on the disk to the history.
 func (lz *lazyFiles) vacate(path string) error {
 	if err := lz.archiveOlder(path); err != nil {
 		return err
@@ -144,7 +155,8 @@ func (lz *lazyFiles) vacate(path string) error {
 	return nil
 }
 
-// archiveOlder moves the file that a version which is not downloaded is to replace to the history, if there is one.
+// archiveOlder moves the file at path to the history, if there is one. It is for a path whose synced version is not
+// downloaded, so that any file there is an older version. It fails if that file has been changed.
 func (lz *lazyFiles) archiveOlder(path string) error {
 	if lz.catalog.LastDisk(path).Kind == 0 {
 		return nil

@@ -13,9 +13,15 @@ import (
 	"resonate/syncproto"
 )
 
-// This file lists the changes that a peer's mount gets notices of, before they are announced.
+// A notice tells a peer's mount that a path is changing, before this node can announce the version. Hashing a large
+// file takes long, and without a notice a program on the peer would read the old file meanwhile. This file lists the
+// changes that get a notice. Package closetoopen explains what the peer does with them.
+//
+// A program on the peer blocks until a noticed version arrives. So only changes that will be announced without
+// anybody's help get a notice.
 
-// lastAnnounced returns the last version of a path that a peer has announced, or nil, and whether it arrives by itself.
+// lastAnnounced returns the last version of a path that a peer has announced, or nil. arrives is false if that version
+// is stuck: it has a problem, waits for a program, or comes from an absent peer.
 func (lz *lazyFiles) lastAnnounced(path string) (last *incoming, arrives bool) {
 	queue := lz.at(path).incoming
 	if len(queue) == 0 {
@@ -29,7 +35,8 @@ func (lz *lazyFiles) lastAnnounced(path string) (last *incoming, arrives bool) {
 	return last, !lz.at(path).is(troubled) && !first.metWriter && !lz.backlog.fromAbsent(last, now) && !lz.backlog.isEmptyLogOfAbsent(path, now)
 }
 
-// dirWaitsForOthers reports whether a directory above path waits for a lock or a user. What is in it then waits too.
+// dirWaitsForOthers reports whether the change of a directory above path waits for a lock or a user. The changes inside
+// that directory then wait too.
 func (lz *lazyFiles) dirWaitsForOthers(path string) bool {
 	for dir := dirOf(path); dir != ""; dir = dirOf(dir) {
 		if p := lz.at(dir); p.is(changedHere|onHold) && lz.waitsForOthers(dir, p) {
@@ -39,13 +46,15 @@ func (lz *lazyFiles) dirWaitsForOthers(path string) bool {
 	return false
 }
 
-// waitsForOthers reports whether the change of a path waits for more than this node's own work.
+// waitsForOthers reports whether the local change of a path waits for a lock, for approval, or for a program that keeps
+// changing the file.
 func (lz *lazyFiles) waitsForOthers(path string, p *pathState) bool {
 	awaited := lz.backlog.lockAwaited(path)
 	return awaited != 0 && awaited != reconcile.ForNewest || p.is(onHold|unsteady)
 }
 
-// unannounced yields the notices of the changes that are on their way to p, from this node or through it.
+// unannounced yields the notices for p: those of other peers that this node relays, those of incoming versions that it
+// will forward, and those of its own unpublished changes.
 func (lz *lazyFiles) unannounced(p *peer) iter.Seq[syncproto.Notice] {
 	return func(yield func(syncproto.Notice) bool) {
 		for n := range lz.closeToOpen.ToRelay(p) {
@@ -66,7 +75,7 @@ func (lz *lazyFiles) unannounced(p *peer) iter.Seq[syncproto.Notice] {
 	}
 }
 
-// forwardedTo returns the incoming version of a path that this node is about to apply, and then to announce to p.
+// forwardedTo returns the incoming version of a path that this node is about to apply and then announce to p, or nil.
 func (lz *lazyFiles) forwardedTo(p *peer, path string) *merkle.Entry {
 	in, arrives := lz.lastAnnounced(path)
 	if !arrives || slices.Contains(in.from, p) || lz.at(path).is(unpublished) || lz.mountLocks.Defers(path) {
@@ -75,8 +84,9 @@ func (lz *lazyFiles) forwardedTo(p *peer, path string) *merkle.Entry {
 	return in.theirs
 }
 
-// unpublishedSoon yields the notices of the changes that programs have completed, and that wait for nothing but this
-// node's own work. One that waits for a lock has none: the lock's holder would wait for it.
+// unpublishedSoon yields the notices of the local changes that programs have completed, and that wait only for this
+// node's own work. A change that waits for a lock gets none: the lock's holder would wait for the change, which is a
+// deadlock.
 func (lz *lazyFiles) unpublishedSoon() iter.Seq[syncproto.Notice] {
 	return func(yield func(syncproto.Notice) bool) {
 		if lz.o.Mode == Receive || lz.publishLocks.LastState() == reconcile.LocksCutOff {
@@ -98,7 +108,8 @@ func (lz *lazyFiles) unpublishedSoon() iter.Seq[syncproto.Notice] {
 	}
 }
 
-// noticeAt returns the notice of the newest such change of a path.
+// noticeAt returns the notice of the newest local change at a path, if it gets one. A read in progress is newer than a
+// change that was already found.
 func (lz *lazyFiles) noticeAt(p *pathState) (n syncproto.Notice, ok bool) {
 	if lz.waitsForOthers(p.path, p) {
 		return n, false
@@ -112,7 +123,8 @@ func (lz *lazyFiles) noticeAt(p *pathState) (n syncproto.Notice, ok bool) {
 	return n, ok
 }
 
-// noticeOfRead returns the notice of a new directory, or of a file that a program has changed and closed.
+// noticeOfRead returns the notice of a path that is being read, if it is a new directory, or a file that a program has
+// changed and closed.
 func (lz *lazyFiles) noticeOfRead(path string, h *hashState) (n syncproto.Notice, ok bool) {
 	if h.dir != nil {
 		return syncproto.Notice{Path: path, Kind: merkle.Dir}, lz.catalog.Scanned()

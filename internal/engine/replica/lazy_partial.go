@@ -15,6 +15,10 @@ import (
 	"resonate/pkg/timers"
 )
 
+// This file lets a program read a large file before its download has finished. Package partial does the reading.
+// FetchAhead serves a synced file that is not downloaded, and Expectations.Read an incoming version. lazyfiles.go
+// explains files on demand.
+
 // A PartialFile is a file that is read while it is being fetched.
 type PartialFile = partial.Download
 
@@ -29,8 +33,9 @@ func (lz *lazyFiles) partialReader(host partial.Host) *partial.Reader {
 	return &partial.Reader{Loop: lz.loop, Sessions: lz.sessions, Receiver: lz.backlog.transfers, Host: host, Log: lz.log}
 }
 
-// Read is Await for a program that only reads. If the transfer takes long, it returns the version as soon as that can
-// be read. The loop then calls placed when it, or an edit of it, is in the folder.
+// Read is Await for a program that only reads. It returns nil if the version is in the folder, or will not come. If the
+// transfer takes long, it returns the partial file and its attributes as soon as reading can begin. The loop then calls
+// placed when that version, or an edit of it, is in the folder.
 func (x Expectations) Read(ctx context.Context, path string, placed func(path string)) (*PartialFile, *Placeholder, error) {
 	lz := x.lz
 	host := &arrivingHost{partialHost: partialHost{lz}}
@@ -41,7 +46,7 @@ func (x Expectations) Read(ctx context.Context, path string, placed func(path st
 			return nil, nil, err
 		}
 		if c := lz.partialReader(host).Join(ctx, &lz.mountView.earlyReaders, job, placed); c != nil {
-			return c, lz.asShown(job.Entry.Attributes), nil
+			return c, lz.placeholderOf(job.Entry.Attributes), nil
 		}
 		if err := timers.Sleep(ctx, loop.PollInterval); err != nil {
 			return nil, nil, err
@@ -49,24 +54,27 @@ func (x Expectations) Read(ctx context.Context, path string, placed func(path st
 	}
 }
 
-// readAfter is how long a version has to be on its way before programs read it in parts.
+// readAfter is how long a version must have been queued before programs read its partial file.
 const readAfter = time.Second
 
-// An arrivingHost is a partialHost for one reader of an expected version. It gives up absent peers.
+// An arrivingHost is the partial.Host for one program that reads an expected version. Unlike partialHost, it does not
+// use peers that have stopped answering.
 type arrivingHost struct {
 	partialHost
 	probes barriers.Prober
-	proof  *barriers.Barrier // that a source has answered since the open
+	// proof is a probe of the sources. An answer shows that one of them was reachable after the program's open.
+	proof *barriers.Barrier
 }
 
-// readableJob returns the job from which the expected version of a path can be read, or nil. If there is an older
-// version, a source has to answer first: else the program is better off with that one.
+// readableJob returns the transfer from which the expected version of a path can be read, or nil. If the path has an
+// older version, a source must first answer a probe: reading the older version is better than a read that fails
+// halfway.
 func (h *arrivingHost) readableJob(path string) *transfer.Job {
 	lz, in := h.lz, h.lz.at(path).first()
 	switch {
 	case in == nil || in.want.State() != fetcher.Fetching || !partial.MayJoin(in.want.Job()) || time.Since(in.receivedAt) < readAfter:
 		return nil
-	case !lz.closeToOpen.At(path).In(in.theirs), appfiles.Named(path).Kind == appfiles.Git: // its objects come first
+	case !lz.closeToOpen.At(path).In(in.theirs), appfiles.Named(path).Kind == appfiles.Git: // git's files must wait for their objects
 		return nil
 	case lz.catalog.LastDisk(path).Kind == 0 && !lz.isNotDownloaded(path), len(h.proof.Answered()) > 0:
 		return in.want.Job()
@@ -76,6 +84,7 @@ func (h *arrivingHost) readableJob(path string) *transfer.Job {
 	return nil
 }
 
+// presentSources returns the peers that job fetches from, and that are answering.
 func (h *arrivingHost) presentSources(job *transfer.Job) []*peer {
 	now := time.Now()
 	return slices.DeleteFunc(h.lz.backlog.fetcher.LikelyPeers(), func(p *peer) bool { return !job.Asks(p.Source) || p.Silence.Absent(now) })
@@ -99,7 +108,7 @@ func (h *arrivingHost) Locations(path string) (places []transfer.Location) {
 	return places
 }
 
-// A partialHost is lazyFiles as package partial needs it.
+// A partialHost implements partial.Host for a synced file that is not downloaded.
 type partialHost struct{ lz *lazyFiles }
 
 func (h partialHost) Fetch(ctx context.Context, path string) error { return h.lz.Fetch(ctx, path) }
@@ -115,8 +124,8 @@ func (h partialHost) Missing(path string) *merkle.Attributes {
 	return nil
 }
 
-// Fits reports whether a file that a program reads is to be stored: it is pinned, or fits into the cache and the disk.
-// A stand-in is never stored.
+// Fits reports whether a file that a program reads is to be stored here. It must fit the disk, and must be pinned or
+// fit the cache. A stand-in (mountview_previous.go) is never stored.
 func (h partialHost) Fits(ctx context.Context, path string, size int64) bool {
 	lz := h.lz
 	var pinned, standsIn bool

@@ -8,6 +8,9 @@ import (
 	"resonate/internal/engine/state/loop"
 )
 
+// This file has the commands for pins. A lazy node downloads the files at and below a pinned path without waiting for a
+// read, and never evicts them. lazyfiles.go explains files on demand.
+
 // Pinned implements control.Daemon.
 func (lz *lazyFiles) Pinned(ctx context.Context) (paths []string, err error) {
 	err = lz.loop.Do(ctx, func() { paths = lz.pins.List() })
@@ -34,7 +37,8 @@ func (lz *lazyFiles) Unpin(ctx context.Context, paths []string) (int, error) {
 	})
 }
 
-// changePins pins or unpins paths if all pass a check, and returns how many have changed.
+// changePins pins or unpins paths, and returns how many have changed. It changes nothing if check fails for any of
+// them.
 func (lz *lazyFiles) changePins(ctx context.Context, paths []string, pinned bool, check func(string) error) (int, error) {
 	return loop.Call(ctx, lz.loop, func() (int, error) {
 		if !lz.o.Lazy {

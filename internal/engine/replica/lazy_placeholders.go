@@ -19,11 +19,13 @@ import (
 	"resonate/merkle"
 )
 
-// With -lazy, a file is fetched when a program reads it through the mount. Until then it is "elsewhere": in the tree
-// but not on this disk, like an ignored file. Its absence is not a deletion. Its record says only that nothing is
-// there, so a run without -lazy fetches it like any missing file.
+// This file has the mount's operations on files that are not downloaded, or "elsewhere": stat, list, delete, rename,
+// and setting the mode and mtime. None of them needs the content. lazyfiles.go explains the states of a file.
+//
+// Such a file is in the tree but not on this disk, like an ignored file. Its record says only that nothing is there, so
+// a run without -lazy fetches it like any missing file.
 
-// A Placeholder is a file that is not downloaded.
+// A Placeholder describes a file that is not downloaded, with the mode and owner that it would have on this disk.
 type Placeholder struct {
 	merkle.Attributes // Mode is what it would have here
 	UID, GID          uint32
@@ -39,11 +41,11 @@ func (lz *lazyFiles) Elsewhere(path string) (out *Placeholder) {
 	if err != nil || out == nil {
 		return nil
 	}
-	return lz.asShown(out.Attributes)
+	return lz.placeholderOf(out.Attributes)
 }
 
-// asShown returns the attributes that a file which is not on this disk would have there.
-func (lz *lazyFiles) asShown(a merkle.Attributes) *Placeholder {
+// placeholderOf returns the Placeholder of a file with the synced attributes a.
+func (lz *lazyFiles) placeholderOf(a merkle.Attributes) *Placeholder {
 	out := &Placeholder{Attributes: a}
 	out.Mode = lz.folder.ModeFor(&a)
 	out.UID, out.GID = uint32(os.Geteuid()), uint32(os.Getegid())
@@ -69,16 +71,16 @@ func (lz *lazyFiles) ElsewhereIn(dir string) (names []string) {
 	return names
 }
 
-// ElsewhereBelow reports whether there is such a file anywhere below a directory.
+// ElsewhereBelow reports whether any file below dir is not downloaded.
 func (lz *lazyFiles) ElsewhereBelow(dir string) (has bool) {
 	_ = lz.loop.Do(lz.ctx, func() { has = lz.notDownloadedBelow(dir) })
 	return has
 }
 
-// RemoveElsewhere deletes a file whose content is not here. It returns false if there is none. It records the file as
-// being here, so that its absence is an ordinary deletion, also after a kill.
+// RemoveElsewhere deletes a file that is not downloaded, or is still arriving. was is false if path is no such file,
+// and the caller has to delete it on the disk.
 func (lz *lazyFiles) RemoveElsewhere(path string) (was bool, err error) {
-	ctx, cancel := context.WithTimeout(lz.ctx, placeTime)
+	ctx, cancel := context.WithTimeout(lz.ctx, removeTimeout)
 	defer cancel()
 	wait := lz.loop.Await(ctx, func() bool {
 		defer lz.closeToOpen.Update()
@@ -94,10 +96,11 @@ func (lz *lazyFiles) RemoveElsewhere(path string) (was bool, err error) {
 	return was, cmp.Or(err, wait)
 }
 
-// placeTime is how long a deletion waits for a complete file to be put in place.
-const placeTime = 10 * time.Second
+// removeTimeout is the longest that RemoveElsewhere waits for an incoming version that cannot be removed in flight.
+const removeTimeout = 10 * time.Second
 
-// removeMissing deletes a synced file that is not on this disk.
+// removeMissing deletes a synced file that is not on this disk. It records the file as being here, so that the scanner
+// finds its absence as an ordinary deletion, also after a kill.
 func (lz *lazyFiles) removeMissing(path string) error {
 	if err := lz.vacate(path); err != nil {
 		return err
@@ -113,7 +116,8 @@ func (lz *lazyFiles) removeMissing(path string) error {
 	return nil
 }
 
-// WouldIgnore reports whether a synced path at or below from would be ignored after a rename, or hold rules.
+// WouldIgnore reports whether renaming from to to would make a synced path ignored or unselected, or would make from a
+// rule file. It also returns true if the replica has stopped.
 func (lz *lazyFiles) WouldIgnore(from, to string) (would bool) {
 	err := lz.loop.Do(lz.ctx, func() {
 		defer lz.rules.Forget(to)                                                              // a moved directory brings its own rules
@@ -125,12 +129,14 @@ func (lz *lazyFiles) WouldIgnore(from, to string) (would bool) {
 	return would || err != nil
 }
 
-// Rename renames a path with all below it, downloaded or not. The target must not exist. The caller has the locks.
+// Rename renames a path with everything below it, downloaded or not. The target must not exist. The caller must hold
+// the locks of both paths.
 func (lz *lazyFiles) Rename(ctx context.Context, from, to string) error {
 	return lz.awaitRename(ctx, to, func() (bool, error) { return lz.renameNow(forMove, from, to) })
 }
 
-// awaitRename calls try on the loop until that has done a rename to the path to, or fails.
+// awaitRename calls try on the loop, again and again, until it has done the rename or fails. to is the target, which is
+// scanned first. If the deadline of ctx passes, it returns ErrHeld.
 func (lz *lazyFiles) awaitRename(ctx context.Context, to string, try func() (done bool, err error)) (err error) {
 	if err := lz.loop.Do(ctx, func() { lz.markForScan(to) }); err != nil { // it may just have been created or removed
 		return err
@@ -146,7 +152,8 @@ func (lz *lazyFiles) awaitRename(ctx context.Context, to string, try func() (don
 	return cmp.Or(err, wait)
 }
 
-// renameNow is Rename, unless something must be published first, such as the target directory.
+// renameNow makes one attempt at Rename: it renames what is on the disk, and publishes the move. It returns false and
+// no error if the rename has to wait, for a lock or for an earlier change such as the creation of the target directory.
 func (lz *lazyFiles) renameNow(kind admission, from, to string) (bool, error) {
 	if lz.publisher.precedingDir(to) != "" || lz.backlog.busyAt(unsent, folder.Below(from, to)) {
 		return false, nil
@@ -179,7 +186,7 @@ func (lz *lazyFiles) renameNow(kind admission, from, to string) (bool, error) {
 		return false, err
 	}
 	lz.publisher.commitMove(from, to, locks.token)
-	if !lz.tree.Get(from).Live() { // else it could not be logged
+	if !lz.tree.Get(from).Live() { // the move is in the tree; otherwise logging it has failed
 		return true, nil
 	}
 	err := fmt.Errorf("rename %s: the state cannot be written: %w", from, syscall.EIO)
@@ -189,8 +196,8 @@ func (lz *lazyFiles) renameNow(kind admission, from, to string) (bool, error) {
 	return false, err
 }
 
-// SetElsewhere changes the mode and mtime, if not nil, of a file that is not downloaded. The caller has a PathLock. It
-// returns false if the file has to be changed on the disk.
+// SetElsewhere changes the mode and mtime of a file that is not downloaded. A nil value is left unchanged. The caller
+// must hold a PathLock. It returns false if the file has to be downloaded and changed on the disk instead.
 func (lz *lazyFiles) SetElsewhere(path string, mode *uint32, mtime *int64) (done bool) {
 	_ = lz.loop.Do(lz.ctx, func() {
 		if !lz.lacksOnlyContent(path) {
@@ -199,7 +206,7 @@ func (lz *lazyFiles) SetElsewhere(path string, mode *uint32, mtime *int64) (done
 		old, applied := lz.tree.Get(path), lz.folder.AppliedMode()
 		attrs := old.Attributes
 		if mode != nil {
-			isACL := func(x merkle.Xattr) bool { return strings.HasPrefix(x.Name, "system.") } // which changes with the mode
+			isACL := func(x merkle.Xattr) bool { return strings.HasPrefix(x.Name, "system.") } // a chmod changes an ACL too
 			if *mode&^applied != 0 || lz.folder.LocalMode(&attrs) != 0 || slices.ContainsFunc(attrs.Xattrs, isACL) {
 				return
 			}
@@ -209,7 +216,7 @@ func (lz *lazyFiles) SetElsewhere(path string, mode *uint32, mtime *int64) (done
 			attrs.MTime = *mtime
 		}
 		if done = lz.publishNotDownloaded(path, &attrs); !merkle.SameEntry(old, lz.tree.Get(path)) {
-			lz.mountView.endDownload(path) // it would give the file the old metadata
+			lz.mountView.endDownload(path) // the running download would give the file the old metadata
 			lz.backlog.fetchAbsent(path)
 			lz.closeToOpen.Update()
 		}
@@ -217,7 +224,8 @@ func (lz *lazyFiles) SetElsewhere(path string, mode *uint32, mtime *int64) (done
 	return done
 }
 
-// publishNotDownloaded publishes other metadata for a file that is not downloaded, and reports whether it could.
+// publishNotDownloaded publishes attrs as the new metadata of a file that is not downloaded. It returns false if the
+// lock or a stamp is not available.
 func (lz *lazyFiles) publishNotDownloaded(path string, attrs *merkle.Attributes) bool {
 	locks, ok := lz.publisher.admit(forMount, path, path)
 	if !ok {

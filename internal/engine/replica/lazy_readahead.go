@@ -9,15 +9,17 @@ import (
 	"resonate/merkle"
 )
 
-// This file downloads the files that package readahead picks. Each is a demand that no program waits for.
+// This file downloads the files that a program is likely to read next. Package readahead picks them, and each becomes a
+// demand that no program waits for yet. lazyfiles.go explains files on demand.
 
-// readAhead is the state of that.
+// readAhead is a readahead.Walker with a flag that other goroutines may read.
 type readAhead struct {
 	*readahead.Walker
-	awaitsOpens atomic.Bool // for goroutines other than the loop
+	// awaitsOpens is a copy of Walker.AwaitsOpens. While it is false, an open does not involve the loop.
+	awaitsOpens atomic.Bool
 }
 
-// Used notes that a program opens a file.
+// Used tells the cache and read-ahead that a program opens a file.
 func (lz *lazyFiles) Used(path string) {
 	if lz.cache.Used(path); lz.mountView.ahead.awaitsOpens.Load() {
 		lz.loop.TryPost(func() { lz.mountView.ahead.Opened(path, time.Now()) }) // an open does not wait for a busy loop
@@ -38,7 +40,7 @@ func (lz *lazyFiles) startReadAhead(now time.Time) {
 	}
 }
 
-// A walkedFolder is lazyFiles as package readahead needs it.
+// A walkedFolder implements readahead.Folder.
 type walkedFolder struct{ lz *lazyFiles }
 
 func (f walkedFolder) Children(dir string) iter.Seq2[string, *merkle.Entry] {

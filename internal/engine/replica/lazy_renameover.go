@@ -14,29 +14,34 @@ import (
 	"resonate/merkle"
 )
 
-// This file has the mount's renames onto an existing name, where one side is not downloaded. Each waits until it can be
-// done in one call of the loop, so a failed rename has changed nothing. A kill in the middle loses no content: at worst
-// a replaced file is already in the history, or a conflict copy or temporary name is left.
+// This file has the mount's renames onto an existing name, and its exchanges, where a file is not downloaded. The
+// kernel cannot do these, because that file is not on the disk. lazyfiles.go explains files on demand.
+//
+// Each operation waits until it can be done in one call on the loop, so a failed rename has changed nothing. A kill in
+// the middle loses no content: at worst a replaced file is already in the history, or a conflict copy or temporary name
+// is left.
 
-// RenameOver is Rename for a caller with a PathLock. The target may exist. It returns errors.ErrUnsupported if the
-// source has to be downloaded and renamed on the disk.
+// RenameOver is like Rename, but the target may exist. The caller must hold a PathLock. It returns
+// errors.ErrUnsupported if the source has to be downloaded and renamed on the disk.
 func (lz *lazyFiles) RenameOver(ctx context.Context, from, to string) error {
 	return lz.awaitRename(ctx, to, (&renameOver{lz: lz, from: from, to: to}).try)
 }
 
-// Exchange swaps two paths, like RenameOver. via is a free name, which directories pass through. The caller locks it.
+// Exchange swaps two paths, and is otherwise like RenameOver. via is an unused name, which serves as the temporary name
+// if a directory is swapped. The caller must lock via too.
 func (lz *lazyFiles) Exchange(ctx context.Context, a, b, via string) error {
 	return lz.awaitRename(ctx, b, (&renameOver{lz: lz, from: a, to: b, via: via}).try)
 }
 
-// A renameOver is a rename onto an existing name.
+// A renameOver is one call of RenameOver or Exchange.
 type renameOver struct {
 	lz       *lazyFiles
 	from, to string
-	via      string // "": the target is replaced, not exchanged
+	// via is the temporary name of an exchange. It is "" if the target is replaced.
+	via string
 }
 
-// try does the rename, unless something must be published or locked first.
+// try makes one attempt at the rename. It returns false and no error if something must be published or locked first.
 func (t *renameOver) try() (bool, error) {
 	lz := t.lz
 	if _, err := lz.root.Lstat(t.to); folder.Absent(err) && !lz.showsNotDownloaded(t.to) && t.via == "" {
@@ -77,7 +82,8 @@ func (t *renameOver) try() (bool, error) {
 	return t.replaceDir(op)
 }
 
-// isSynced reports whether the synced version of a path is what the mount shows. If not, it scans the path.
+// isSynced reports whether the mount shows the synced version at path, and no local change. If it finds a change that
+// the scanner does not know yet, it scans the path.
 func (t *renameOver) isSynced(path string) (bool, error) {
 	lz := t.lz
 	info, err := lz.root.Lstat(path)
@@ -98,8 +104,8 @@ func (t *renameOver) isSynced(path string) (bool, error) {
 	return false, nil
 }
 
-// moveOnDisk renames a file that is here over one that is not downloaded. It records the target as being here, so that
-// the new file is found as an ordinary change.
+// moveOnDisk renames the file at here, which is on the disk, over the file at remote, which is not downloaded. It
+// records the replaced file as if it had been on the disk, so that the scanner finds an ordinary edit.
 func (t *renameOver) moveOnDisk(here, remote string) error {
 	lz, e := t.lz, t.lz.tree.Get(remote)
 	if err := lz.archiveOlder(remote); err != nil {
@@ -110,7 +116,7 @@ func (t *renameOver) moveOnDisk(here, remote string) error {
 	}
 	lz.mountView.endDownload(remote)
 	lz.setDisk(remote, index.Disk{Kind: merkle.File, Mode: lz.folder.ModeFor(&e.Attributes), Size: e.Size, MTime: e.MTime}, nil)
-	if t.via == "" { // else the caller has more to log with it
+	if t.via == "" { // in an exchange, renameFile logs both names together
 		_ = lz.catalog.WriteAhead() // on failure it is logged with what comes next
 		lz.markForScan(remote)
 		lz.markForScan(here)
@@ -177,7 +183,8 @@ func (t *renameOver) publish(path string, file *merkle.Entry, op operation) {
 	op.commit(newVersion{path: path, entry: op.after(old, e)})
 }
 
-// replaceDir renames a directory onto an empty one.
+// replaceDir renames a directory onto an empty one. It removes the target first, and creates it again if the rename
+// fails.
 func (t *renameOver) replaceDir(op operation) (bool, error) {
 	lz := t.lz
 	old, disk := lz.tree.Get(t.to), lz.catalog.CurrentDisk(t.to)
@@ -205,7 +212,7 @@ func (t *renameOver) replaceDir(op operation) (bool, error) {
 	return true, err
 }
 
-// exchangeVia exchanges two paths by three renames.
+// exchangeVia exchanges two paths by three renames, through t.via. If a later rename fails, it undoes the earlier ones.
 func (t *renameOver) exchangeVia() (bool, error) {
 	if done, err := t.lz.renameNow(forMount, t.from, t.via); !done {
 		return false, err
@@ -223,7 +230,8 @@ func (t *renameOver) exchangeVia() (bool, error) {
 	return true, err
 }
 
-// step is a rename that cannot wait.
+// step does one rename in the middle of a larger operation. It cannot wait there, so it returns ErrHeld if the rename
+// would have to.
 func (t *renameOver) step(from, to string) error {
 	t.lz.closeToOpen.Update()
 	done, err := t.lz.renameNow(forMount, from, to)

@@ -13,7 +13,8 @@ import (
 	"resonate/syncproto"
 )
 
-// Truncating a file that is not downloaded needs only the bytes that remain.
+// This file truncates a file that is not downloaded, and fetches only the bytes that remain. So opening a large file
+// with O_TRUNC needs no download. lazyfiles.go explains files on demand.
 
 // EmptyElsewhere replaces a file that is not downloaded by an empty one, which counts as a user's edit. It returns
 // false if there is no such file, or if a later version is on its way.
@@ -34,8 +35,9 @@ func (lz *lazyFiles) EmptyElsewhere(path string) (was bool, err error) {
 	})
 }
 
-// ShortenElsewhere replaces a file that is not downloaded by its first size bytes. It calls ready when it has fetched
-// them. It does nothing if the rest of the download is hardly more, if they cannot be had, or if the file changes.
+// ShortenElsewhere replaces a file that is not downloaded by its first size bytes. It calls ready after fetching them,
+// and before it replaces the file. It does nothing if finishing the whole download costs little more, if the bytes
+// cannot be fetched, or if the file changes meanwhile. The caller then has to download and truncate the file.
 func (lz *lazyFiles) ShortenElsewhere(ctx context.Context, path string, size int64, ready func() error) error {
 	var temp string
 	e, err := loop.Call(ctx, lz.loop, func() (*merkle.Entry, error) {
@@ -82,15 +84,16 @@ func (lz *lazyFiles) bytesToCome(path string) int64 {
 	return e.Size
 }
 
-// truncated returns the metadata of a file that is truncated now.
+// truncated returns a copy of e with the given size, and the current time as its mtime.
 func truncated(e *merkle.Entry, size int64) *merkle.Entry {
 	short := *e
 	short.Size, short.MTime = size, time.Now().UnixNano()
 	return &short
 }
 
-// putTruncated puts temp in the place of a file that is not downloaded. It records the synced size and mtime, so that
-// the scan finds an edit. A kill in between leaves neither a deletion nor a new file.
+// putTruncated moves the shortened file temp to the path of a file that is not downloaded. The record and the intent
+// get the size and mtime of the synced version, so the scanner finds an edit of that version. After a kill at any
+// point, it finds neither a deletion nor an unrelated new file.
 func (lz *lazyFiles) putTruncated(path, temp string, disk index.Disk) error {
 	defer lz.closeToOpen.Update()
 	if err := lz.vacate(path); err != nil {

@@ -70,8 +70,13 @@ import (
 // the problems. It may change these, and it makes new versions and announces them. It changes none of the folder's
 // files, though the applier may when onNewPath calls it.
 //
-// Each other part embeds it, so it also has the packages that several parts use. A new field belongs here only if three
-// parts need it, or the ledger's own methods do.
+// Three things describe a path. Its entry in the tree is the synced version (ledger_tree.go). Its record is the file
+// that this node last saw or left on the disk (ledger_records.go). Its state in the path table is the work in progress,
+// and exists only while there is some (ledger_pathtable.go). A file that differs from its record is a local change
+// (ledger_change.go), and publishing that makes a new version (ledger_versions.go).
+//
+// Each other part embeds the ledger, so it also has the packages that several parts use. A new field belongs here only
+// if three parts need it, or the ledger's own methods do.
 type ledger struct {
 	// These are set by Open. Other goroutines may use them, as far as their packages allow.
 	o       Options
@@ -82,24 +87,29 @@ type ledger struct {
 	ctx     context.Context // ends with Run
 	stop    context.CancelCauseFunc
 
-	// Two of the three calls that lead upward. Neither can be left to a later part of the turn.
-	onNewPath    func(path string, e *merkle.Entry) // applier.moveJournalsAlong: the next version may replace the journals
-	onOwnVersion func(newVersion)                   // backlog.reviewLost: it may give a version up before the new one is announced
+	// These two hooks call higher parts directly, because their work cannot wait for a later stage of the turn.
+	//
+	// onNewPath is applier.moveJournalsAlong. It runs when a path without a live entry gets a version, because the very
+	// next version may replace the journals.
+	onNewPath func(path string, e *merkle.Entry)
+	// onOwnVersion is backlog.reviewLost. It may have to give up a lost version before this node's new one is
+	// announced.
+	onOwnVersion func(newVersion)
 
 	// What is known of the paths.
 	catalog   *catalog.Catalog
 	tree      *merkle.Tree // the catalog's
 	index     *index.Index
-	paths     pathTable // the paths at which something is under way
-	nextRetry time.Time // no path is to be retried earlier
+	paths     pathTable // the work in progress at each path
+	nextRetry time.Time // the earliest time at which an incoming version may be due for a retry
 	problems  *problems.Set
 	links     *hardlinks.Index
-	relinked  map[merkle.Hash]bool // IDs of hard links of which a name was recorded again since all was at rest
+	relinked  map[merkle.Hash]bool // hard-link IDs with a newly recorded name, to be checked when the replica is idle
 	contents  *contents.Index
 	oldLists  transfer.OldLists
 	audit     *auditlog.Writer
-	worked    int // as muchWork counts, since the last rest
-	waiters   int // callers of Wait
+	worked    int // records loaded, changed, compared or dropped since freeMemory last ran
+	waiters   int // the number of callers of Wait
 
 	sharedMemory sharedMemoryEntries
 
@@ -139,18 +149,18 @@ type ledger struct {
 	displaced *inuse.Displaced
 
 	// Local changes that are not published yet.
-	findings  []*change // that triageFound has not seen
+	findings  []*change // changes that triageFound has not judged yet
 	renames   renames.Matcher
 	goneDirs  goneDirs
 	guard     burstGuard
 	review    firstscan.Review
 	heldUnits hold.Units
 	deletions *wipeguard.Run
-	sent      *burstundo.Worker // of a burst
+	sent      *burstundo.Worker // undoes the published part of a reverted burst
 
 	// After a crash, a failed write or a restored backup.
-	unclean      bool   // after an unclean boot, until the first scan has ended
-	uncleanBoot  string // the ID of that boot
+	unclean      bool   // the machine may have lost power, and the first scan has not ended
+	uncleanBoot  string // the boot ID that meta stores while unclean is true
 	lostVersions *lostversions.Tracker
 	reread       reread.Reader
 	rereads      rereadState
@@ -170,7 +180,7 @@ type ledger struct {
 	replication *replication.Tracker
 	closeToOpen *closetoopen.Table
 	search      searchState
-	received    progress.Incoming // since nothing was last under way
+	received    progress.Incoming // the progress of the downloads since the node was last idle
 	pause       pause.Switch
 
 	// Locks.
@@ -190,5 +200,5 @@ type ledger struct {
 	checkpoints *checkpoint.Tracker
 }
 
-// at returns the state of a path: see pathTable.at.
+// at returns the state of a path in the path table: see pathTable.at.
 func (ld *ledger) at(path string) *pathState { return ld.paths.at(path) }

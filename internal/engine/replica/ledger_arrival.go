@@ -12,10 +12,15 @@ import (
 	"resonate/merkle"
 )
 
-// MemberArrival returns the arrival of a member that is admitted now. Only the loop may call it, as in ChangeMembers.
+// A new member must not get the old versions and deleted names from before it joined. So its admission records a join
+// point, or arrival, and the history serves it only versions that ended after that point. This file computes the join
+// points. It also limits how many nodes a folder can admit.
+
+// MemberArrival returns the join point of a member that is admitted now. Only the loop may call it, as in
+// ChangeMembers.
 //
-// A node that is alone and has no history has no past to keep from anybody. So one that joins a folder restricts none
-// of those that were there before it.
+// A node that is alone and has an empty history has no past to hide, and returns the zero value, which hides nothing.
+// So a node that joins a folder does not restrict the members that were there before it.
 func (ld *ledger) MemberArrival() members.JoinPoint {
 	anyVersion := func(control.HistoryVersion) error { return fs.ErrExist }
 	if len(ld.Members().List()) == 1 && ld.history.Kept("", anyVersion) == nil {
@@ -25,12 +30,13 @@ func (ld *ledger) MemberArrival() members.JoinPoint {
 	return members.NewArrival(now, ld.catalog.StampsAfter(merkle.Stamp(now.UnixMicro())))
 }
 
-// MaxWriters is how many nodes a folder may ever have that can change it. Each that does stays in the vectors of what
-// has been seen, which no node reads beyond 4,096 components. The rest is for members that admit nodes while apart.
+// MaxWriters is how many nodes that can change a folder it may ever have. Each writer stays in the vectors of seen
+// stamps for ever, and no node decodes a vector with more than 4,096 components. The difference leaves room for members
+// that admit nodes while they cannot reach each other.
 const MaxWriters = 4000
 
-// CheckRoom returns an error if the folder has had limit writers, unless id is one of them. Only the loop may call it,
-// as in ChangeMembers.
+// CheckRoom returns an error if admitting id would give the folder more than limit writers, past ones included. Only
+// the loop may call it, as in ChangeMembers.
 func (ld *ledger) CheckRoom(id members.ID, limit int) error {
 	node := merkle.NodeID(id)
 	if _, known := ld.members[node]; known || node != ld.self && ld.catalog.Seen().Of(node) > 0 {
@@ -56,12 +62,13 @@ func (ld *ledger) CheckRoom(id members.ID, limit int) error {
 		"copy its files without %s to a new folder, and invite there", count, folder.StateDir)
 }
 
-// GuestArrival is MemberArrival for a guest.
+// GuestArrival returns the join point of a guest that is admitted now.
 func (ld *ledger) GuestArrival() members.JoinPoint {
 	return members.NewArrival(time.Now(), ld.tree.LastDeletions())
 }
 
-// asker describes a member for package history. Any goroutine may call it.
+// asker returns what package history needs to decide which old versions p may get. A peer without a recorded join point
+// gets only those that ended after its session began. Any goroutine may call it.
 func (ld *ledger) asker(p *peer) history.Requester {
 	set, id := ld.Members(), members.ID(p.ID)
 	arrival, admitted := set.Arrival(id)
@@ -72,8 +79,9 @@ func (ld *ledger) asker(p *peer) history.Requester {
 	return history.Requester{Arrival: arrival, IsOwn: isOwn, Self: ld.self}
 }
 
-// missedBefore returns the earliest change that may have ended the synced version mine, if this node is catching up and
-// gets only the last one, theirs. Otherwise it returns zero.
+// missedBefore is for the audit log. A node that catches up after time apart goes from the synced version mine straight
+// to theirs, and never sees the versions in between. missedBefore returns the earliest change that may have replaced
+// mine. It returns zero if this node is not catching up with the peer from, or mine is not live.
 func (ld *ledger) missedBefore(mine, theirs *merkle.Entry, from *peer) (missed merkle.Component) {
 	if from == nil || from.WasEqual || !mine.Live() {
 		return missed

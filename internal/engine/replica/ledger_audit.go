@@ -7,20 +7,22 @@ import (
 	"resonate/merkle"
 )
 
-// This file adds what the parts have done to the audit log and the events.
+// This file writes the audit records and events that several parts share. replica_audit.go lets callers read them.
 
 // emitHeld sends the event for a change that is held by itself, not as part of a burst.
 func (ld *ledger) emitHeld(path string) {
 	ld.audit.Emit(control.Event{Kind: control.EventHeld, Path: path, Cause: ld.describe(ld.at(path).held).Cause})
 }
 
-// auditIncoming logs that an incoming version has led to e. Call it before the tree changes.
+// auditIncoming records that the incoming version in has resulted in the entry e. It must be called before e enters the
+// tree, because it reads the old entry there.
 func (ld *ledger) auditIncoming(in *incoming, e *merkle.Entry) {
 	mine, from := ld.tree.Get(in.path), in.announcer()
 	ld.audit.Synced(in.path, mine, in.theirs, e, idOf(from), ld.missedBefore(mine, in.theirs, from))
 }
 
-// auditTreeOp records a finished move or removal of a subtree, by this node or from a peer.
+// auditTreeOp records a finished move or deletion of a subtree. from is the peer that sent it, or nil for this node's
+// own.
 func (ld *ledger) auditTreeOp(op *treeOp, from *peer) {
 	rec := audit.Record{
 		Kind: audit.Published, Path: op.from, What: merkle.Tombstone, Count: uint64(op.entries),

@@ -8,10 +8,12 @@ import (
 	"resonate/merkle"
 )
 
-// The small plain files of a new directory are a bundle, or several if they are many. They have no state of their own,
-// here or at a peer: the directory's announcement, intent and index value carry them, encoded as a merkle.Bundle. A
-// file gets its own state and stored record when something happens to it alone. For incoming bundles, see
-// backlog_bundle.go.
+// A tree of many small files would be slow to sync if each file had its own announcement, intent and index value. So
+// the small plain files of a new directory form a bundle, or several if they are many. The directory's announcement,
+// intent and index value carry them, encoded as a merkle.Bundle. A file gets its own state and stored record only when
+// something happens to it alone.
+//
+// This file adds a bundle to the tree and the records. backlog_bundle.go explains incoming bundles.
 
 // A bundled is a bundle with the paths and contents of its files.
 type bundled struct {
@@ -20,7 +22,7 @@ type bundled struct {
 	contents [][]byte
 }
 
-// add is index.Bundle.Add, for a file with its path and its bytes.
+// add appends a file with its path and content. It returns false if index.Bundle.Add rejects the file.
 func (b *bundled) add(path string, f merkle.BundledFile, d index.Disk, blocks merkle.BlockList, data []byte) bool {
 	if !b.Add(f, d, blocks) {
 		return false
@@ -33,9 +35,9 @@ func newBundled(files int) *bundled {
 	return &bundled{index.NewBundle(files), make([]string, 0, files), make([][]byte, 0, files)}
 }
 
-// enterBundle adds the files of a bundle to the tree and the records. Their paths must be new. It calls each before it
-// adds a file; the next call overwrites the entry. how names the step in the log. It returns the bundle as the
-// catalog keeps it.
+// enterBundle adds the files of a bundle to the tree and the records, and returns the bundle as the catalog keeps it.
+// The paths must be new. The callback each is called before a file is added, and must not keep the entry, which is
+// reused. how is the message for the debug log.
 func (ld *ledger) enterBundle(dir string, b *bundled, how string, each func(path string, e *merkle.Entry)) *index.Bundle {
 	logs := ld.log.Enabled(ld.ctx, slog.LevelDebug)
 	var e merkle.Entry

@@ -13,13 +13,16 @@ import (
 	"resonate/pkg/fs/pathwatch"
 )
 
-// This file answers questions about this run, the folder and its disk as a whole, and about a file on it.
+// This file checks that the folder is still in place. An unmounted disk leaves an empty directory, which would look
+// like the deletion of all files. So the replica stops when the folder's marker file is gone. The rest of the file
+// answers small questions about this run and its disk.
 
 // markerInterval is how often the loop checks that the folder is still there. It also checks after an event on the
 // marker, and before it publishes deletions, rewrites or moves.
 const markerInterval = 4 * time.Second
 
-// markerWatches tell when the periodic checks of resonate's own files have to look at the disk.
+// markerWatches detect changes to three of resonate's own paths, so that the periodic checks need not read them each
+// time.
 type markerWatches struct{ marker, tmp, generation pathwatch.Watch }
 
 // hasChanged reports whether a path in the folder may have changed since w was last asked.
@@ -27,7 +30,7 @@ func (ld *ledger) hasChanged(w *pathwatch.Watch, path string) bool {
 	return w.Changed(filepath.Join(ld.root.Name(), path))
 }
 
-// checkMarkerIfChanged is checkMarker, unless nothing that it looks at has changed.
+// checkMarkerIfChanged calls checkMarker if the marker or the temporary directory may have changed.
 func (ld *ledger) checkMarkerIfChanged() {
 	marker, tmp := ld.hasChanged(&ld.watches.marker, folder.MarkerPath), ld.hasChanged(&ld.watches.tmp, folder.TmpDir)
 	if marker || tmp {
@@ -35,8 +38,8 @@ func (ld *ledger) checkMarkerIfChanged() {
 	}
 }
 
-// checkMarker stops the replica if the folder was unmounted or replaced, lost its marker, or now belongs to another
-// node. Files that are missing then were not deleted.
+// checkMarker reports whether the folder is still in place. If it was unmounted or replaced, has lost its marker, or
+// now belongs to another node, checkMarker stops the replica, so that the missing files do not count as deleted.
 func (ld *ledger) checkMarker() bool {
 	err := ld.root.InPlace()
 	if err == nil {
@@ -56,7 +59,7 @@ func (ld *ledger) checkMarker() bool {
 	return false
 }
 
-// A stopError is an ErrStopped with a text of its own.
+// A stopError wraps ErrStopped and a cause, and has its own message.
 type stopError struct {
 	text  string
 	cause error
@@ -65,7 +68,8 @@ type stopError struct {
 func (e *stopError) Error() string   { return e.text }
 func (e *stopError) Unwrap() []error { return []error{ErrStopped, e.cause} }
 
-// endsSoon reports whether the node runs only for a pass or a command. Its first scan has then found all that counts.
+// endsSoon reports whether the node runs only for one pass or command. It then has to sync only what its first scan
+// finds.
 func (ld *ledger) endsSoon() bool { return ld.o.OnePass || ld.folder.Portable }
 
 // IsDatabase reports whether the file at path is an SQLite database.
@@ -89,7 +93,8 @@ func (ld *ledger) busyWriting(path string) bool {
 	return busy && err == nil
 }
 
-// ctimesShowWrites reports whether a scan finds each write to the files of a moved directory without reading them.
+// ctimesShowWrites reports whether this file system has stable inode numbers and fine timestamps. A scan can then
+// detect each write to the files of a moved directory without reading them.
 func (ld *ledger) ctimesShowWrites() bool { return ld.folder.Volume.StableIDs() && !ld.tick.IsCoarse() }
 
 // uncertain reports whether a failed sync may have lost writes that are not verified yet.

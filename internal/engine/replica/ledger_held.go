@@ -9,15 +9,19 @@ import (
 	"resonate/internal/reconcile"
 )
 
+// This file has the type of a held change, which lower parts need too. approvals.go explains holds.
+
 // A heldChange is a change that needs approval, or is being undone.
 type heldChange struct {
 	*change
 	hold.Hold
-	file   bool // a file was deleted or rewritten: directories that went with it do not count
-	copied bool // it has a conflict copy: see keepLocalDatabase
+	// file is true if the change has deleted or rewritten a file. Directories do not count towards a burst.
+	file bool
+	// copied is true if keepLocalDatabase has saved this content as a conflict copy.
+	copied bool
 }
 
-// note stores the latest change of a held path.
+// note replaces the held change by a newer change of the same path. The hold stays.
 func (h *heldChange) note(c *change) {
 	c.data = nil // it is not sent, and many changes may be held for long
 	h.copied = h.copied && c.sameContentAs(h.change)
@@ -32,12 +36,24 @@ func (h *heldChange) why() hold.Hold {
 	return h.Hold
 }
 
+// fact returns the state of the hold as package reconcile sees it.
 func (h *heldChange) fact() reconcile.Held { return h.why().Fact() }
-func (h *heldChange) ofBurst() bool        { return h.why().Is(hold.Burst) && !h.Reverting }
-func (h *heldChange) ofCopy() bool         { return h.why().Is(hold.OldCopy) }
-func (h *heldChange) local() bool          { return h.why().Is(hold.Yields) }
-func (h *heldChange) staysHeld() bool      { return h.fact() == reconcile.HeldLocal }
-func (h *heldChange) awaitsPeer() bool     { return h.staysHeld() && h.Reason == index.HeldOldState }
+
+// ofBurst reports whether h is part of a burst, and needs approval.
+func (h *heldChange) ofBurst() bool { return h.why().Is(hold.Burst) && !h.Reverting }
+
+// ofCopy reports whether h is held because it may come from an old copy of the folder, such as a backup.
+func (h *heldChange) ofCopy() bool { return h.why().Is(hold.OldCopy) }
+
+// local reports whether a peer's version may replace h without approval, as on a receive-only node.
+func (h *heldChange) local() bool { return h.why().Is(hold.Yields) }
+
+// staysHeld reports whether h is local in that sense, and is not being undone.
+func (h *heldChange) staysHeld() bool { return h.fact() == reconcile.HeldLocal }
+
+// awaitsPeer reports whether h is held until the tree is compared with a peer's, because the index is older than the
+// folder.
+func (h *heldChange) awaitsPeer() bool { return h.staysHeld() && h.Reason == index.HeldOldState }
 
 // dropHold forgets the hold of a path, here and in the index.
 func (ld *ledger) dropHold(path string) {
@@ -63,7 +79,7 @@ func (ld *ledger) describe(h *heldChange) control.Held {
 	return item
 }
 
-// describeDue lists the sent changes that are being reverted like held ones.
+// describeDue lists the published changes of a burst that are being undone, in the form of held changes.
 func (ld *ledger) describeDue() (list []control.Held) {
 	for path, c := range ld.sent.List.Due() {
 		why, effect := hold.Hold{Reason: index.HeldBurst, Reverting: true, Since: c.At.UnixNano()}, hold.Changed
@@ -77,7 +93,7 @@ func (ld *ledger) describeDue() (list []control.Held) {
 	return list
 }
 
-// holdsNew reports whether a change has replaced the synced version by another content or kind.
+// holdsNew reports whether c replaces the synced version by another content or kind, which an undo would remove.
 func (ld *ledger) holdsNew(c *change) bool {
 	return triage.Replaces(ld.tree.Get(c.path), c.attrs)
 }

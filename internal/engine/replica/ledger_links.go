@@ -5,7 +5,10 @@ import (
 	"resonate/merkle"
 )
 
-// anyNameChanges reports whether something changes at path, or at another name of its file.
+// This file answers questions about paths that may be hard links. Package hardlinks tracks the names of each file.
+
+// anyNameChanges reports whether path, or another hard link to its file, has a local change or an incoming version.
+// Other links whose change is held do not count.
 func (ld *ledger) anyNameChanges(path string) bool {
 	if ld.at(path).is(unpublished) || len(ld.at(path).incoming) > 0 {
 		return true
@@ -23,6 +26,8 @@ func (ld *ledger) anyNameChanges(path string) bool {
 	return false
 }
 
+// plainlyMatches reports whether disk has the metadata of e, and neither hard links nor an earlier repair need a closer
+// check.
 func (ld *ledger) plainlyMatches(path string, disk index.Disk, e *merkle.Entry) bool {
 	return e.Link.IsZero() && !ld.links.MayShare(disk.Inode) && !ld.at(path).is(repairTried) && ld.metadata.Matches(disk, e)
 }

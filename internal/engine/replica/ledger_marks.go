@@ -7,22 +7,25 @@ import (
 	"resonate/merkle"
 )
 
-// A part that has work for a higher one, or for later, leaves a mark at the path. The turn hands the marked paths to
-// their parts.
+// A part cannot call a higher part. So when it has work for one, or for later, it sets a flag at the path in the path
+// table: a mark. A later stage of the turn (replica_turn.go) finds the marked paths and does the work. This file has
+// the functions that set marks.
 
-// markForScan has a path scanned as if an event had reported it. Until then, no version is put over it.
+// markForScan schedules a scan of path, as if an event had reported it. Until that scan, no incoming version replaces
+// the file.
 func (ld *ledger) markForScan(path string) {
 	ld.paths.setMustScan(path, changecheck.ByEvent)
 	ld.loop.WakeIn(0)
 }
 
-// markForComparison has a path scanned as if a walk had listed it.
+// markForComparison schedules a scan of path, as if a walk of its directory had listed it.
 func (ld *ledger) markForComparison(path string) {
 	ld.paths.setMustScan(path, changecheck.ByScan)
 	ld.loop.WakeIn(0)
 }
 
-// resume makes the versions at path, and those that wait for path, runnable in this turn.
+// resume marks the incoming versions at path, and those that wait for path, as runnable, so that the receiver tries
+// them again.
 func (ld *ledger) resume(path string) {
 	p := ld.at(path)
 	waiting := p.awaitedBy
@@ -46,7 +49,8 @@ func (ld *ledger) retryAt(path string, at, now time.Time) {
 	ld.loop.WakeIn(at.Sub(now))
 }
 
-// retryAll retries all versions that wait for their time: a peer may now have what they lack.
+// retryAll ends the back-off of all incoming versions and makes them runnable, for example because a new peer may have
+// their contents.
 func (ld *ledger) retryAll() {
 	for path, queue := range ld.paths.queues() {
 		for _, in := range queue {
@@ -56,7 +60,8 @@ func (ld *ledger) retryAll() {
 	}
 }
 
-// noteVacated notes that a path is free, or is now a synced directory. Unstorable entries that it blocked are retried.
+// noteVacated records that a path is now free, or a synced directory. Entries that this disk could not store because
+// their names clashed with it are then retried.
 func (ld *ledger) noteVacated(path string) {
 	if ld.paths.count(unstorableName) > 0 {
 		ld.paths.mark(path, vacated)
@@ -64,15 +69,16 @@ func (ld *ledger) noteVacated(path string) {
 	}
 }
 
-// markMissing has the synced version of a path fetched, if it belongs on this disk.
+// markMissing schedules a fetch of the synced version of path. The fetch happens only if the version belongs on this
+// disk.
 func (ld *ledger) markMissing(path string) {
 	if ld.isLive(path) {
 		ld.paths.mark(path, mustFetch)
 	}
 }
 
-// markRevived marks what is missing in a directory whose entry was before. While that was deleted, nothing in it was
-// wanted here.
+// markRevived is called when dir gets a directory entry in place of before. If the directory was deleted until now, the
+// live entries in it were not wanted on this disk, and markRevived schedules their fetch.
 func (ld *ledger) markRevived(dir string, before *merkle.Entry) {
 	if before.Live() {
 		return
@@ -81,7 +87,8 @@ func (ld *ledger) markRevived(dir string, before *merkle.Entry) {
 		if !e.Live() {
 			continue
 		}
-		if before == nil && !ld.catalog.Seen().Covers(e.Version.Vector) { // else it has outlasted the tombstone
+		// Without a former entry of dir, only a child that was seen before can have outlasted a dropped tombstone.
+		if before == nil && !ld.catalog.Seen().Covers(e.Version.Vector) {
 			continue
 		}
 		if path := merkle.Join(dir, name); ld.isUnfetched(path) {
@@ -91,8 +98,8 @@ func (ld *ledger) markRevived(dir string, before *merkle.Entry) {
 	}
 }
 
-// markUnfetched has the unfetched entries below dir compared with the disk, and so fetched. A scan does that too, but
-// peers' waits and passes would end before it.
+// markUnfetched schedules a scan of the live entries below dir that are not on this disk, which leads to their fetch.
+// The periodic scan would find them too, but a wait or a pass would end before it runs.
 func (ld *ledger) markUnfetched(dir string) {
 	for path, e := range ld.tree.All(dir) {
 		if e.Live() && ld.isUnfetched(path) {

@@ -8,14 +8,17 @@ import (
 	"resonate/merkle"
 )
 
-// A link, and the rename of a directory whose name is taken over, wait for the new entries below one path. This file
-// finds that path for a link, and the entries that this node has yet to publish.
+// A deployment often fills a new directory, and then switches a link to it or renames it into place. Peers must not see
+// the switch before the contents. So a link, and the rename of a directory whose name is taken over, wait for the new
+// entries below one path. This file finds that path for a link, and lists the new entries that this node has not
+// published yet.
 
 // maxLinkChain is how many links in a row linkTarget follows.
 const maxLinkChain = 8
 
-// linkTarget returns the path in the folder that a link is going to lead to, or "" if it leads elsewhere, or attrs are
-// not those of a link. It only computes with the newest known versions, and follows no link on the disk.
+// linkTarget returns the path in the folder that the link will lead to once it has the attributes attrs. It returns ""
+// if that is outside the folder, or attrs are not those of a link. It follows further links by their newest known
+// versions, and does not read the disk.
 func linkTarget(ld *ledger, link string, attrs *merkle.Attributes) (target string) {
 	for range maxLinkChain {
 		if attrs == nil || attrs.Kind != merkle.Symlink {
@@ -61,8 +64,8 @@ type newEntry struct {
 	since time.Time
 }
 
-// listNewEntries lists the entries that are on their way out. Files that are still open or keep changing do not count,
-// and neither do links, which could wait for each other, or the changes of a command, which are one batch.
+// listNewEntries lists the new entries that are not published yet. It leaves out files that are still open or keep
+// changing, links, which could wait for each other, and the changes of a command, which are sent as one batch.
 func listNewEntries(ld *ledger) *newEntries {
 	n, now := &newEntries{ld, make(map[string]newEntry)}, time.Now()
 	add := func(path string, isDir bool, ctime int64) {
@@ -90,8 +93,9 @@ func listNewEntries(ld *ledger) *newEntries {
 	return n
 }
 
-// before returns an entry at or below top that was there at a time, or "". Later ones do not count, since a directory
-// may go on growing. The directory of top counts too while it is unread, because top then has no state of its own.
+// before returns an unpublished entry at or below top that already existed at the time at, or "". Later entries do not
+// count, since a directory may grow for ever. If top is in a new directory that is still unread, it has no state of its
+// own, and before returns that directory.
 func (n *newEntries) before(top string, at time.Time) string {
 	if e, ok := n.oldest[top]; ok && !e.since.After(at) {
 		return e.path

@@ -14,11 +14,15 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// A pathState is the work in progress at a path. Only the methods of pathTable change it: they update the indexes.
+// This file declares what the path table stores for a path: its flags, which the code also calls facts, and the values
+// that some flags have. ledger_pathtable.go explains the table.
+
+// A pathState is the work in progress at a path. The comment of each value names the flag that is set while the path
+// has that value. Only the methods of pathTable may change a pathState, because they also update the indexes.
 type pathState struct {
 	path     string
 	facts    pathFlag
-	listed   pathFlag    // the facts whose indexes list it
+	listed   pathFlag    // the flags whose lists contain it, perhaps as a stale item
 	change   *change     // changedHere
 	hashing  *hashState  // beingRead
 	held     *heldChange // onHold
@@ -26,7 +30,8 @@ type pathState struct {
 	*pathExtra
 }
 
-// pathExtra has the values of facts that few paths have. Paths without any of them share an empty one.
+// pathExtra has the values of the flags that few paths have. To save memory, all paths without any of them share one
+// empty pathExtra.
 type pathExtra struct {
 	trigger     changecheck.Trigger // mustScan
 	refusal     *control.Problem    // partlyRefused
@@ -62,52 +67,53 @@ const (
 )
 
 const (
-	badRules pathFlag = 1 << (pathview.FlagCount + iota) // it is a rule file that cannot be used
+	badRules pathFlag = 1 << (pathview.FlagCount + iota) // the path is a rule file that cannot be used
 
 	// Local changes.
-	provisional  // that change only stands for a name that a rename may have changed
-	beingRebased // that change is being combined with a peer's version
-	approved     // the user has decided about the file while it was being read
-	onHoldBefore // the last run held a change here, and this one has not scanned it yet
-	reverted     // it was held and is restored, while others are still being undone
+	provisional  // the change is a stand-in: see change.provisional
+	beingRebased // the change is being combined with a peer's concurrent version
+	approved     // the next change that is found here is exempt from the burst check
+	onHoldBefore // the last run held a change here, and this run has not found it again yet
+	reverted     // a burst's change was undone here, and other changes are still held
 
 	// Incoming versions.
-	mustFetch // its synced version may be missing on this disk
-	runnable  // something has happened that they may have waited for
-	retrying  // they are retried at retryAt
-	blocking  // versions of other paths wait for a change here
+	mustFetch // the synced version may be missing on this disk
+	runnable  // the receiver is to try the incoming versions again
+	retrying  // the incoming versions are retried at retryAt
+	blocking  // incoming versions of other paths wait for this path
 
 	// Directories.
-	deletePending // a peer has deleted it, but it has live entries
+	deletePending // a peer has deleted the directory, but it still has live entries
 	deleterAway   // the same, and the node that deleted it is not connected
-	keptNonEmpty  // a peer has deleted it, but it holds files that are not synced
-	mtimeDue      // its mtime is set when nothing is in flight
-	mtimeSet      // it was staged with an old mtime
-	noRenames     // nothing can be renamed into it from elsewhere
-	beingStaged   // it is new, and part of a group
+	keptNonEmpty  // a peer has deleted the directory, but it contains files that are not synced
+	mtimeDue      // the directory's mtime is to be set once its contents have arrived
+	mtimeSet      // the directory already got its synced mtime while it was staged
+	noRenames     // files cannot be renamed into the directory from elsewhere
+	beingStaged   // the directory is new, and is being assembled as part of a group
 
 	// Records that may differ from their entries.
-	justRecorded    // in this turn
-	metadataDiffers // the record differs
-	repairTried     // this node has tried to repair that
+	justRecorded    // the record has changed, and scheduleRepairs has not compared it yet
+	metadataDiffers // the record's metadata differ from the entry's
+	repairTried     // this node has tried to set the synced metadata again
 
 	// Names that this disk cannot store.
-	unstorableName   // it is in the tree, but not on disk
-	vacated          // a name is gone that may have clashed with an unstorable one
-	becomingStorable // its obstacle may be gone
+	unstorableName   // the path is in the tree, but this disk cannot store it
+	vacated          // the name is free now, and an unstorable one may have clashed with it
+	becomingStorable // the unstorable path is to be tried again
 
 	// Contents that are wanted.
-	demanded // programs wait for it
-	sought   // it was elsewhere when peers searched for its content
+	demanded // the file is to be downloaded: see mountview_demands.go
+	sought   // peers have searched for its content here while it was not downloaded
 
 	// Recovery.
-	unansweredPut // an earlier run has put it for a script that got no answer
+	unansweredPut // an earlier run wrote the file for a script, and ended before it answered
 
 	flagCount = pathview.FlagCount + iota
 )
 
-// isIdle reports whether nothing is under way at a path, apart from the facts in except. The fast paths for whole
-// directories handle only such paths. Every queue of paths counts, also one that is kept outside the path table.
+// isIdle reports whether no work is pending at a path, apart from the flags in except. The shortcuts for whole
+// directories handle only idle paths. So this function must check every queue of paths, including those outside the
+// path table.
 func (ld *ledger) isIdle(path string, except pathFlag) bool {
 	return ld.at(path).facts&^except == 0 && !ld.catalog.IsDirty(path) && !ld.readOnly.IsDue(path) && !ld.bases.IsQueued(path) &&
 		!ld.reread.Has(path, reread.Tick|reread.FailedSync)
@@ -119,7 +125,8 @@ func dirOf(path string) string {
 	return dir
 }
 
-// coveredBy reports whether covers matches the path, or a file without its own state that is read or received with it.
+// coveredBy reports whether covers matches the path. For a directory it also tries the files that are read or received
+// with it, and so have no state of their own.
 func (p *pathState) coveredBy(covers func(string) bool) bool {
 	for _, in := range p.incoming {
 		if in.bundle != nil && slices.ContainsFunc(in.bundle.paths, covers) {
@@ -129,7 +136,7 @@ func (p *pathState) coveredBy(covers func(string) bool) bool {
 	return covers(p.path) || slices.ContainsFunc(p.hashing.unread(), func(s statResult) bool { return covers(s.path) })
 }
 
-// Each of these sets the value of a fact. The zero value clears the fact.
+// Each of these setters stores a value and sets its flag. The zero value clears the flag.
 
 func (t *pathTable) setRefusal(path string, v *control.Problem) {
 	t.noteExtra(path, partlyRefused, v != nil).refusal = v
@@ -199,7 +206,7 @@ func (t *pathTable) setPut(path string, v *merkle.Entry) {
 	t.noteExtra(path, unansweredPut, v != nil).put = v
 }
 
-// setMustScan marks a path for the scan; unmark clears that.
+// setMustScan sets the flag mustScan, and joins trigger with any earlier one. Use unmark to clear the flag.
 func (t *pathTable) setMustScan(path string, trigger changecheck.Trigger) {
 	if p := t.at(path); p.is(mustScan) {
 		trigger = trigger.Join(p.trigger)
@@ -207,12 +214,13 @@ func (t *pathTable) setMustScan(path string, trigger changecheck.Trigger) {
 	t.noteExtra(path, mustScan, true).trigger = trigger
 }
 
-// setUnstorable notes that this disk cannot store a name; unmark clears that.
+// setUnstorable records that this disk cannot store path, because it clashes with the name other or, if other is "", is
+// refused. Use unmark to clear the flag.
 func (t *pathTable) setUnstorable(path, other string) {
 	t.noteExtra(path, unstorableName, true).clashesWith = other
 }
 
-// Each of these yields the paths that have a fact, with its value.
+// Each of these yields the paths that have a flag, with its value.
 
 func (t *pathTable) hashings() iter.Seq2[string, *hashState] {
 	return values(t, beingRead, func(p *pathState) *hashState { return p.hashing })

@@ -7,21 +7,36 @@ import (
 	"slices"
 )
 
-// A pathTable holds the state of each path that has a fact, and finds paths by their facts. The zero value is empty.
+// The path table holds all work in progress: unpublished changes, incoming versions, reads, holds and marks. Each kind
+// of work is a flag of the path, also called a fact, and some flags have a value (ledger_pathstate.go). A folder may
+// have millions of paths, of which few are busy. So a turn must find the paths with a given flag without visiting the
+// others.
+//
+// These invariants hold:
+//
+//   - A path is in the table exactly while it has a flag.
+//   - Each flag has a list that contains all paths with that flag. Clearing a flag does not search the list:
+//     iteration skips the stale items, and they are removed when they make up more than half of it.
+//   - Nothing is removed from a list during an iteration, so the loop's body may set and clear flags.
+
+// A pathTable holds the state of each path that has a flag, and finds paths by their flags. The zero value is empty.
 type pathTable struct {
 	states  map[string]*pathState
 	indexes [flagCount]flagIndex
 
-	// These absorb the zero values that setters store for a path without the fact.
+	// A setter always stores its value in the state that note returns. When it clears a flag of a path that has no
+	// state, it gets one of these dummies.
 	spare      pathState
 	spareExtra pathExtra
 }
 
-// A flagIndex lists the paths that have one fact. It also lists some that have lost it, until these are many.
+// A flagIndex lists the paths that have one flag, and some that have lost it since.
 type flagIndex struct {
-	list    []*pathState
-	count   int // of paths that have the fact
-	readers int // loops over list, which must not change under them
+	list []*pathState
+	// count is the number of paths that have the flag.
+	count int
+	// readers is the number of running iterations over list.
+	readers int
 }
 
 // idlePath is the state of all paths that are not in the table. Nobody writes to it.
@@ -35,12 +50,13 @@ func (t *pathTable) at(path string) *pathState {
 	return &idlePath
 }
 
-// is reports whether the path has any of the facts in f.
+// is reports whether the path has any of the flags in f.
 func (p *pathState) is(f pathFlag) bool { return p.facts&f != 0 }
 
 func (t *pathTable) index(f pathFlag) *flagIndex { return &t.indexes[bits.TrailingZeros64(uint64(f))] }
 
-// note sets or clears a fact, and returns the state in which the caller stores the fact's value.
+// note sets the flag f of a path if has is true, and otherwise clears it. It returns the state in which the caller
+// stores the flag's value.
 func (t *pathTable) note(path string, f pathFlag, has bool) *pathState {
 	p := t.states[path]
 	switch {
@@ -68,7 +84,8 @@ func (t *pathTable) note(path string, f pathFlag, has bool) *pathState {
 	return p
 }
 
-// noteExtra is note for a fact that few paths have.
+// noteExtra is note for a flag whose value is in pathExtra. It gives the path its own pathExtra when it first needs
+// one.
 func (t *pathTable) noteExtra(path string, f pathFlag, has bool) *pathExtra {
 	p := t.note(path, f, has)
 	switch {
@@ -81,24 +98,25 @@ func (t *pathTable) noteExtra(path string, f pathFlag, has bool) *pathExtra {
 	return p.pathExtra
 }
 
-// mark gives a path a fact that has no value.
+// mark sets a flag that has no value.
 func (t *pathTable) mark(path string, f pathFlag) { t.note(path, f, true) }
 
-// unmark clears such a fact.
+// unmark clears a flag, and leaves any value as it is.
 func (t *pathTable) unmark(path string, f pathFlag) { t.note(path, f, false) }
 
-// unmarkAll clears such a fact on all paths.
+// unmarkAll clears a flag on all paths.
 func (t *pathTable) unmarkAll(f pathFlag) {
 	for path := range t.with(f) {
 		t.unmark(path, f)
 	}
 }
 
-// count returns how many paths have a fact.
+// count returns how many paths have the single flag f.
 func (t *pathTable) count(f pathFlag) int { return t.index(f).count }
 
-// with yields the paths that have a fact, the latest first: the earliest ones are the likeliest to have lost it. As
-// with a map, the caller may change the table meanwhile, and need not see the paths that it adds.
+// with yields the paths that have the single flag f. The newest come first, because the oldest items are the likeliest
+// to be stale. As with a map, the caller may change the table during the iteration, and may or may not see the paths
+// that it adds.
 func (t *pathTable) with(f pathFlag) iter.Seq2[string, *pathState] {
 	return func(yield func(string, *pathState) bool) {
 		x := t.index(f)
@@ -113,7 +131,7 @@ func (t *pathTable) with(f pathFlag) iter.Seq2[string, *pathState] {
 	}
 }
 
-// values yields the paths that have a fact, each with the value of that fact.
+// values yields the paths that have a flag, each with the value of that flag.
 func values[T any](t *pathTable, f pathFlag, value func(*pathState) T) iter.Seq2[string, T] {
 	return func(yield func(string, T) bool) {
 		for path, p := range t.with(f) {
@@ -124,7 +142,7 @@ func values[T any](t *pathTable, f pathFlag, value func(*pathState) T) iter.Seq2
 	}
 }
 
-// any reports whether covers matches a path that has a fact.
+// any reports whether covers matches a path that has the flag f.
 func (t *pathTable) any(f pathFlag, covers func(string) bool) bool {
 	for path := range t.with(f) {
 		if covers(path) {
@@ -134,7 +152,7 @@ func (t *pathTable) any(f pathFlag, covers func(string) bool) bool {
 	return false
 }
 
-// sorted returns the paths that have a fact, in order.
+// sorted returns the paths that have the flag f, in lexical order.
 func (t *pathTable) sorted(f pathFlag) []string {
 	paths := make([]string, 0, t.count(f))
 	for path := range t.with(f) {
@@ -161,7 +179,8 @@ func (x *flagIndex) add(p *pathState, f pathFlag) {
 // fewListed is the capacity up to which an empty list keeps its memory.
 const fewListed = 64
 
-// cleanUp drops the paths that have lost the fact, when they are more than half of the list.
+// cleanUp removes the paths that have lost the flag, if they are more than half of the list and no iteration is
+// running.
 func (x *flagIndex) cleanUp(f pathFlag) {
 	if x.readers > 0 || len(x.list) <= 2*x.count {
 		return

@@ -11,14 +11,17 @@ import (
 	"resonate/pkg/appfiles"
 )
 
-// This file answers whether the synced version of a path is on this disk, and whether it should be.
+// A synced version is not always on this disk: it may be ignored, unselected, unstorable, not downloaded by a lazy
+// node, or still on its way. catalog.Presence derives that from the tree, the record and the rules. This file adds the
+// work in progress, and answers whether a version is here, and whether it should be.
 
 // isUnstorable reports whether this disk cannot store the name of a synced path.
 func (ld *ledger) isUnstorable(path string) bool {
 	return ld.catalog.Record(path).IsUnstorable()
 }
 
-// isStranded reports whether a path is unstorable, and a user has just renamed or deleted its directory.
+// isStranded reports whether path is unstorable, and the nearest directory above it that this disk did store is now
+// gone. A user has then just renamed or deleted that directory.
 func (ld *ledger) isStranded(path string) bool {
 	dir := path
 	for dir != "" && ld.isUnstorable(dir) {
@@ -31,11 +34,13 @@ func (ld *ledger) isStranded(path string) bool {
 	return folder.Absent(err)
 }
 
-// isNotDownloaded reports whether the content of a path is only on other machines, and may stay there.
+// isNotDownloaded reports whether this lazy node has left the synced file at path on other machines, and has no local
+// change there.
 func (ld *ledger) isNotDownloaded(path string) bool {
 	return ld.o.Lazy && ld.catalog.Presence(path) == catalog.Evicted && !ld.at(path).is(unpublished)
 }
 
+// notDownloadedBelow reports whether the mount shows a file below dir whose content is not on this disk.
 func (ld *ledger) notDownloadedBelow(dir string) bool {
 	for path := range ld.tree.All(dir) {
 		if ld.showsNotDownloaded(path) {
@@ -45,9 +50,10 @@ func (ld *ledger) notDownloadedBelow(dir string) bool {
 	return false
 }
 
-// mayLack reports whether a synced file need not be downloaded until a program reads it. Rule files are needed at once,
-// hard links share their content, and empty files take no room. A journal is never shown without its content: if its
-// writer dies before that is sent, the database could not be opened.
+// mayLack reports whether a lazy node can leave the file e undownloaded until a program reads it. Files that are
+// demanded or pinned are downloaded. So are rule files, which are needed at once, hard links, which share their
+// content, and empty files, which take no room. So is a database's journal: if its writer left before sending it, the
+// database could not be opened.
 func (ld *ledger) mayLack(path string, e *merkle.Entry) bool {
 	if !ld.o.Lazy || !e.Live() || e.Kind != merkle.File || e.Size == 0 || !e.Link.IsZero() || ld.isDemanded(path, e) {
 		return false
@@ -59,15 +65,15 @@ func (ld *ledger) mayLack(path string, e *merkle.Entry) bool {
 	return !ld.catalog.AffectsRules(path) && role != appfiles.Journal && !ld.staysWanted(path, e)
 }
 
-// wanted reports whether the synced version of a path belongs here. It does not below a deleted directory. Such an
-// entry stays live only because the node that deleted the directory ignored it.
+// wanted reports whether the directories above path allow its synced version on this disk. They do not if one of them
+// is deleted. An entry below a deleted directory stays live only if the node that deleted the directory ignored it.
 func (ld *ledger) wanted(path string) bool {
 	dir := dirOf(path)
 	return dir == "" || ld.isLive(dir) && (ld.catalog.LastDisk(dir).Kind != 0 || ld.wanted(dir))
 }
 
-// isAbsent reports whether the error of looking a path up means that nothing is there. A disk may refuse even to look
-// up a name that it cannot store, and that this node knows only from its peers.
+// isAbsent reports whether err, the result of looking up path, means that nothing is there. That includes a disk's
+// refusal to look up a name that it cannot store, if this node knows the name only from its peers.
 func (ld *ledger) isAbsent(path string, err error) bool {
 	if !probe.MayBeName(err) || ld.catalog.LastDisk(path).Kind != 0 {
 		return folder.Absent(err)
@@ -82,7 +88,8 @@ func (ld *ledger) ignores(path string, isDir bool) bool {
 	return ld.catalog.Ignores(path, isDir)
 }
 
-// hasLive reports whether a directory holds a live entry that is not skipped here. Only such an entry keeps it alive.
+// hasLive reports whether dir contains a live entry that is neither ignored nor unselected here. Only such an entry
+// keeps a deleted directory on this disk.
 func (ld *ledger) hasLive(dir string) bool {
 	if !ld.tree.HasLive(dir) {
 		return false
@@ -118,7 +125,8 @@ func (ld *ledger) lacksFile(path string) bool {
 // isSingleFile reports whether e, which may be nil, is a file without other hard links.
 func isSingleFile(e *merkle.Entry) bool { return e.Live() && e.Kind == merkle.File && e.Link.IsZero() }
 
-// showsNotDownloaded reports whether the mount shows a synced file at a path whose content is not on this disk.
+// showsNotDownloaded reports whether the mount shows a synced file at path whose content is not on this disk. Unlike
+// isNotDownloaded, it includes a file that is still arriving on a node that is not lazy.
 func (ld *ledger) showsNotDownloaded(path string) bool {
 	return ld.isNotDownloaded(path) || !ld.closeToOpen.Idle() && ld.closeToOpen.At(path) != nil && ld.lacksFile(path)
 }
@@ -131,30 +139,33 @@ func (ld *ledger) lacksOnlyContent(path string) bool {
 	return ld.showsNotDownloaded(path) && !slices.ContainsFunc(ld.at(path).incoming, func(in *incoming) bool { return !in.own })
 }
 
-// staysWanted reports whether a lazy node wants a version even if no program waits for it. One that a read has found to
-// be lost stays wanted, and so reported, until it is back or given up.
+// staysWanted reports whether a lazy node fetches e even if no program waits for it: e is pinned, or a read has found
+// it to be lost. A lost version is retried, and so stays reported, until it arrives or the user gives it up.
 func (ld *ledger) staysWanted(path string, e *merkle.Entry) bool {
 	return ld.pins.Covers(path) || ld.search.lost.IsLost(path, e)
 }
 
-// isDemanded reports whether programs wait for the content of e. Those that read a file during its download do not wait
-// for that of an edit.
+// isDemanded reports whether programs wait for the content of e. If they all read the file during its download, a later
+// edit in place is not demanded: it enters the tree without its content.
 func (ld *ledger) isDemanded(path string, e *merkle.Entry) bool {
 	d := ld.at(path).demand
-	return d != nil && !(d.isReadMeanwhile() && isLaterEdit(ld.tree.Get(path), e))
+	return d != nil && !(d.isReadDuringDownload() && isLaterEdit(ld.tree.Get(path), e))
 }
 
+// isLaterEdit reports whether e is a newer version than synced, and an edit of the same file.
 func isLaterEdit(synced, e *merkle.Entry) bool {
 	return reconcile.EditsInPlace(synced, e) && e.Version.Vector.Compare(synced.Version.Vector) == merkle.After
 }
 
-// accompanies reports whether an unselected path belongs to something that is here.
+// accompanies reports whether an unselected path is needed by something on this disk, as a journal is by its database:
+// see reconcile.Accompanies.
 func (ld *ledger) accompanies(path string) bool {
 	has := func(path string) bool { return ld.catalog.LastDisk(path).Kind != 0 }
 	return reconcile.Accompanies(path, ld.catalog.Unselected, has)
 }
 
-// isOutOfReach reports whether a file or its directory is left out, so that scripts cannot replace it here.
+// isOutOfReach reports whether the selection leaves out a file or its directory, so that scripts cannot replace it
+// here.
 func (ld *ledger) isOutOfReach(path string) bool {
 	return ld.catalog.IsLeftOut(path) || ld.catalog.LeavesOut(dirOf(path), true)
 }

@@ -23,6 +23,11 @@ import (
 	"resonate/pkg/sys/kernel"
 )
 
+// This file reports problems: the paths that resonate status lists with a cause and a remedy. Each problem has an
+// owner, which is the kind of work that failed. A path can have one problem for each owner, so one kind of work does
+// not clear the problem of another. A path that is synced except for some attributes gets a weaker report: see
+// reportPartial.
+
 // The owners of the problems that this package reports. The packages below it have their own.
 const (
 	syncOwner    problems.Owner = "sync"    // a path cannot be published or applied
@@ -38,8 +43,9 @@ const (
 	clashOwner   problems.Owner = "clash"   // see catalog.Clash
 )
 
-// problem reports why a path cannot be synced. An empty cause says that the path was examined again, and clears that.
-// It also clears a wait for another node's lock, which a change that is still there reports again.
+// problem reports why a path cannot be synced. With an empty cause, it instead clears the problem of the last attempt.
+// It then also clears the report of a wait for another node's lock, which the publisher repeats if the change still
+// waits.
 func (ld *ledger) problem(path, cause, remedy string) {
 	switch {
 	case cause != "":
@@ -52,10 +58,11 @@ func (ld *ledger) problem(path, cause, remedy string) {
 	}
 }
 
-// attemptOwners say why the last attempt to sync a path has failed. A path has the problem of at most one of them.
+// attemptOwners are the owners whose problems say why the last attempt to sync a path has failed. They exclude each
+// other.
 var attemptOwners = [...]problems.Owner{syncOwner, readOwner, openOwner, roomOwner, meteredOwner}
 
-// replaceProblem reports the problem of one of attemptOwners.
+// replaceProblem reports a problem for one of attemptOwners, and clears those of the others.
 func (ld *ledger) replaceProblem(owner problems.Owner, path, cause, remedy string) {
 	ld.problems.Report(owner, path, cause, remedy)
 	ld.clearOtherAttempts(owner, path)
@@ -80,7 +87,8 @@ func (ld *ledger) unreadable(path string) bool { return ld.problems.Of(readOwner
 // inUse reports whether a file could not be read because it was in use.
 func (ld *ledger) inUse(path string) bool { return ld.problems.Of(openOwner, path) != nil }
 
-// reportRefused reports once which attributes of a path this disk cannot store, or clears that report.
+// reportRefused is called when path gets the record d. It reports the attributes that this disk could not store, or
+// clears that report. It also updates whether the name counts as unstorable.
 func (ld *ledger) reportRefused(path string, d index.Disk) {
 	switch offDisk := catalog.RefusesName(d); {
 	case offDisk && d.Kind == 0:
@@ -112,8 +120,9 @@ func (ld *ledger) reportNotInherited(path string, err error) {
 	}
 }
 
-// reportLeftOut reports a local link (see noteLocalLink), or a directory on another device: renames cannot reach that,
-// and its inode numbers may clash. It also reports a bind mount that is gone, or hides synced files.
+// reportLeftOut reports why a path that is on the disk is not synced. It may be a local link (see noteLocalLink), or a
+// directory on another device, which renames cannot reach and whose inode numbers may clash. It may also be a bind
+// mount that is gone, or hides synced files.
 func (ld *ledger) reportLeftOut(path string, info safefs.Info) {
 	if cause, remedy := ld.rules.BindProblem(path); cause != "" {
 		ld.problem(path, cause, remedy)
@@ -144,7 +153,7 @@ func (ld *ledger) reportUnread(path string, err error) {
 	}
 }
 
-// reportPartial reports that a path is synced only in part.
+// reportPartial reports that a path is synced without some of its attributes. The same cause is logged only once.
 func (ld *ledger) reportPartial(path, cause, remedy string) {
 	if old := ld.at(path).refusal; old != nil && old.Cause == cause {
 		return
@@ -180,7 +189,7 @@ func remedyFor(err error) string {
 	return "resonate retries automatically"
 }
 
-// isWaiting reports whether the status shows that a version of path waits for a program.
+// isWaiting reports whether the status shows that an incoming version of path waits for a program to close the file.
 func (ld *ledger) isWaiting(path string) bool {
 	_, ok := ld.waits.Reported(path)
 	return ok

@@ -11,7 +11,9 @@ import (
 	"resonate/merkle"
 )
 
-// This file changes the records: what this node last saw or left on disk at a path.
+// This file changes the records. A record is the file that this node last saw or left on the disk at a path, and the
+// scanner takes any difference from it for a local change. So whoever changes a file for a peer must update its record
+// in the same call on the loop, or the change would be published back.
 
 // setDisk records the state of a path on disk. A scan that finds this state finds no change.
 func (ld *ledger) setDisk(path string, d index.Disk, blocks merkle.BlockList) {
@@ -45,7 +47,7 @@ func (ld *ledger) dropDisk(path string) {
 // markChanged schedules the record of path for the next commit to the index.
 func (ld *ledger) markChanged(path string) { ld.catalog.RecordChanged(path) }
 
-// noteRecord is called by the catalog for each record that has changed.
+// noteRecord is called by the catalog for each record that has changed. It notifies everything that depends on records.
 func (ld *ledger) noteRecord(path string) {
 	ld.paths.mark(path, justRecorded)
 	ld.readOnly.RecordChanged(path)
@@ -56,7 +58,8 @@ func (ld *ledger) noteRecord(path string) {
 	ld.worked++
 }
 
-// noteContent notes if a path whose record has changed has a content that no peer has, or waits for one.
+// noteContent checks whether the synced or first incoming version of path has a content that no peer could supply. If
+// so, it schedules a retry of the versions that need this content, since it may now be on this disk.
 func (ld *ledger) noteContent(path string) {
 	if len(ld.search.missed) == 0 {
 		return
@@ -73,7 +76,7 @@ func (ld *ledger) noteContent(path string) {
 	}
 }
 
-// clearSuspect notes that the file at a path is a user's work after all.
+// clearSuspect records that the file at path is not damaged after all, but a user's work.
 func (ld *ledger) clearSuspect(path string) {
 	if rec := ld.catalog.Record(path); rec != nil && rec.Suspect {
 		rec.ClearSuspect()
@@ -81,12 +84,13 @@ func (ld *ledger) clearSuspect(path string) {
 	}
 }
 
-// forceRehash makes the next scan read a file whose times hide a change.
+// forceRehash makes the next scan read the file at path, even if its size and times are as recorded.
 func (ld *ledger) forceRehash(path string) {
 	ld.catalog.EnsureRecord(path).MarkForReread(catalog.Written)
 }
 
-// rememberList remembers the block list of the synced file at path, which is about to be replaced.
+// rememberList keeps the block list of the large synced file at path in oldLists. It is called before the record gets
+// the list of a new version.
 func (ld *ledger) rememberList(path string) {
 	e := ld.tree.Get(path)
 	if !e.Live() || e.Kind != merkle.File || e.Size < transfer.MinOldList*merkle.MinBlock {
@@ -97,7 +101,8 @@ func (ld *ledger) rememberList(path string) {
 	}
 }
 
-// knownAt returns the file at a path if its record surely describes the synced content, or nil.
+// knownAt returns the record and content hash of the file at path, so that a transfer can use it without hashing it. It
+// returns nil unless a matching stat would prove that the file has the synced content.
 func (ld *ledger) knownAt(path string) *transfer.KnownFile {
 	rec, e := ld.catalog.Record(path), ld.tree.Get(path)
 	if rec == nil || rec.Suspect || rec.Ignored || rec.Behind || !e.Live() || e.Kind != merkle.File {
@@ -111,12 +116,12 @@ func (ld *ledger) knownAt(path string) *transfer.KnownFile {
 
 func (ld *ledger) isUnrecorded(path string) bool { return ld.catalog.LastDisk(path).Kind == 0 }
 
-// unknown reports whether nothing is known of a path, not even that it has changed.
+// unknown reports whether a path has neither a record nor a local change.
 func (ld *ledger) unknown(path string) bool {
 	return path != "" && ld.catalog.Record(path) == nil && ld.at(path).change == nil
 }
 
-// recordAsFound records the file of a change as it was found.
+// recordAsFound makes the file that c describes the record of its path, so that it no longer counts as changed.
 func (ld *ledger) recordAsFound(c *change) {
 	blocks := c.blocks
 	if rec := ld.catalog.Record(c.path); c.keepBlocks && rec != nil {

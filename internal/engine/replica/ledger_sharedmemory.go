@@ -8,11 +8,12 @@ import (
 	"resonate/pkg/appfiles"
 )
 
-// The shared memory of a database is ignored, and would keep an entry for ever. It has one if it was found before its
-// database, or by an earlier release. The author of that entry deletes it from the tree, and leaves the file alone. So
-// does a node that deletes the database.
+// SQLite's shared-memory file (NAME-shm) is never synced. It can still have an entry in the tree, if it was found
+// before its database or by an earlier release. Since the path is ignored, no scan would ever delete that entry. So
+// this file publishes its deletion, and leaves the file alone. The entry's author does that, and so does a node that
+// deletes the database.
 
-// sharedMemoryEntries has the paths of such entries.
+// sharedMemoryEntries has the paths of shared-memory files whose entries may have to be deleted.
 type sharedMemoryEntries map[string]bool
 
 // note is called with each ignored path that a scan meets.
@@ -26,7 +27,7 @@ func (s *sharedMemoryEntries) note(path string) {
 	(*s)[path] = true
 }
 
-// retire deletes the noted entries that this node has made, or whose database it has deleted.
+// retire publishes the deletion of the noted entries that this node has made, or whose database it has deleted.
 func (s sharedMemoryEntries) retire(ld *ledger) {
 	if len(s) == 0 || !ld.catalog.Scanned() || ld.review.Open() {
 		return
@@ -45,8 +46,8 @@ func (s sharedMemoryEntries) retire(ld *ledger) {
 	}
 }
 
-// isOrphanedSharedMemory reports whether a path has the entry of shared memory, and has left this disk with its
-// database. Only the sizes are left to tell by.
+// isOrphanedSharedMemory reports whether path has the entry of a shared-memory file that has left this disk together
+// with its database. Both files are gone, so only their names and sizes can identify them.
 func isOrphanedSharedMemory(ld *ledger, path string) bool {
 	if !appfiles.NamesSharedMemory(path) {
 		return false

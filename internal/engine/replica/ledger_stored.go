@@ -11,8 +11,9 @@ import (
 	"resonate/merkle"
 )
 
-// Only loadPath and savePath convert between the state of a path and its stored form, for the index and the intents.
-// What they leave out, the next start gets from its scan and from the peers.
+// This file converts between the state in memory and its stored form, which the index and the intents use. For a path,
+// only loadPath and savePath do that. Whatever they leave out, such as unpublished changes and incoming versions, the
+// next run gets from its scan and from the peers.
 
 // loadPath restores the saved state of a path.
 func (ld *ledger) loadPath(path string, from index.Record) {
@@ -33,7 +34,7 @@ func (ld *ledger) loadPath(path string, from index.Record) {
 	ld.catalog.Load(path, from)
 }
 
-// savePath returns what the index is to hold of a path.
+// savePath returns the stored form of a path: its entry and record, with its hold and whether the file is suspect.
 func (ld *ledger) savePath(path string) index.Change {
 	p := ld.at(path)
 	c := ld.catalog.Stored(path, p.is(onHold|onHoldBefore))
@@ -49,7 +50,7 @@ func (ld *ledger) savePath(path string) index.Change {
 	return c
 }
 
-// meta returns the stored state of the replica as a whole.
+// meta returns the stored form of the state that belongs to no path. clean says that the run is ending in good order.
 func (ld *ledger) meta(clean bool) *index.Meta {
 	boot := ld.o.BootID
 	if ld.unclean { // until the folder is scanned, a kill must not hide the crash

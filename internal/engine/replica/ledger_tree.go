@@ -8,10 +8,12 @@ import (
 	"resonate/merkle"
 )
 
-// This file makes an entry the synced version of its path, and updates all that follows from the tree.
+// This file makes an entry the synced version of its path, whether it comes from this node or from a peer. It also
+// updates everything that is derived from the tree.
 
-// setSynced makes e the synced entry of path, and announces it to all peers but from. The deletion of a directory with
-// live entries is announced only when those are gone (see finishDelete), or a peer might think that a user keeps them.
+// setSynced makes e the synced entry of path, and announces it to all peers except from, which may be nil. The deletion
+// of a directory that still has live entries is announced only when those are gone (see finishDelete). Otherwise a peer
+// might conclude that a user wants to keep them.
 func (ld *ledger) setSynced(path string, e *merkle.Entry, from *peer) {
 	old := ld.setSyncedSilently(path, e)
 	if e.IsDir() {
@@ -45,7 +47,8 @@ func (ld *ledger) setSyncedSilently(path string, e *merkle.Entry) (old *merkle.E
 	return old
 }
 
-// enter puts e into the tree and the indexes of entries. It keeps no reference to e. The caller must save the path.
+// enter puts e into the tree, and notifies everything that tracks entries. It keeps no reference to e. The caller must
+// schedule the path for the next commit.
 func (ld *ledger) enter(path string, e *merkle.Entry) {
 	ld.notes.Entering(path, e)
 	ld.splits.Entering(path, e)

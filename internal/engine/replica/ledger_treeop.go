@@ -9,26 +9,30 @@ import (
 	"resonate/syncproto"
 )
 
-// A treeOp is a move or a recursive deletion of a subtree. It is sent as one message. A peer with the same subtree
-// derives the result from that. Any other peer asks for the single entries.
+// This file has the type for moving or deleting a whole subtree in one message, instead of one announcement for each
+// entry. The publisher sends these operations, and the receiver repeats them.
+
+// A treeOp is a move or a recursive deletion of a subtree. A peer that has the same subtree derives the new versions by
+// itself. Any other peer asks for the single entries.
 type treeOp struct {
-	from, to     string      // to "": deleted
-	state, stood merkle.Hash // of the subtrees at from and to, before it
+	from, to     string      // to is "" for a deletion
+	state, stood merkle.Hash // the hashes of the subtrees at from and at to, before the operation
 	by           reconcile.Author
 	entries      int           // the number of live entries that it affected, once it is done
-	seq          uint64        // of a peer's operation: the number to acknowledge
-	flushed      *index.Intent // of a peer's operation: its intent, if that is durable already
+	seq          uint64        // for a peer's operation: the number to acknowledge
+	flushed      *index.Intent // for a peer's operation: its intent, if that is already durable
 
-	horizon   *merkle.Vector      // the mover's; nil: not known
+	horizon   *merkle.Vector      // the horizon of the node that made the move; nil: not known
 	rescanned bool                // the watcher will ask for a scan of the target, and not report each file
-	noted     bool                // it is a move that leaves a note
-	succeeded bool                // something has taken over the old name of its directory: see package moves
-	edited    bool                // an edit of its file is published with it
-	note      *reconcile.MoveNote // nil: not known yet, and the source is as the mover had it
-	carried   []reconcile.NewPath // once it is done: the changes that the mover had not seen, at their old names
+	noted     bool                // it is a move that leaves a reconcile.MoveNote in the tree
+	succeeded bool                // a new entry has taken over the moved directory's old name: see package moves
+	edited    bool                // an edit of the moved file is published with it
+	note      *reconcile.MoveNote // nil: not known yet, and the source is as its mover had it
+	carried   []reconcile.NewPath // once it is done: the moved changes that the mover had not seen, by old name
 }
 
-// setUncertain takes the uncertainty of the author from a message. u is nil if the message has none.
+// setUncertain copies from a message that the operation's author may have lost versions in a crash: see
+// reconcile.Uncertainty. u is nil if the message does not say so.
 func (op *treeOp) setUncertain(u *syncproto.Uncertain) {
 	if u != nil {
 		op.state, op.by.Uncertain = u.State, reconcile.Uncertainty{Since: u.Since, First: u.First}
@@ -52,7 +56,7 @@ func (op *treeOp) deletesInGit() bool {
 // movesInGit reports whether op is a move to a file that has to wait for git objects, such as a ref.
 func (op *treeOp) movesInGit() bool { return isGitPointer(op.to) }
 
-// author returns the author of an operation that p has sent.
+// author returns the author of an operation that p has sent. A zero node means p itself.
 func author(p *peer, node merkle.NodeID, stamp merkle.Stamp, token merkle.Token) reconcile.Author {
 	if node.IsZero() {
 		node = p.ID
@@ -60,6 +64,7 @@ func author(p *peer, node merkle.NodeID, stamp merkle.Stamp, token merkle.Token)
 	return reconcile.Author{Node: node, Stamp: stamp, Token: token}
 }
 
+// isGitPointer reports whether path is a file of git that refers to objects, such as a ref.
 func isGitPointer(path string) bool {
 	_, role := appfiles.InRepository(path)
 	return role == appfiles.Pointer

@@ -6,16 +6,22 @@ import (
 	"resonate/merkle"
 )
 
-// Every new version takes the same three steps: begin issues the stamp, version adds the gaps, and commit enters the
-// result. Package reconcile computes the entries in between.
+// This file makes new versions. Each takes the same steps:
+//
+//  1. begin issues a stamp, and returns an operation.
+//  2. Package reconcile computes the new entry.
+//  3. operation.version adds the gaps. These name the earlier stamps of this node that the entry must not claim to
+//     have seen, because a crash or a restored backup may have lost their versions (package lostversions).
+//  4. operation.commit puts the entry into the tree, and announces it.
 
-// An operation makes versions under one stamp: those of an edit, a move or a batch. It is this node's, or a peer's move
-// or recursive deletion, whose versions this node derives.
+// An operation makes all versions of one edit, move or batch under one stamp. It is usually this node's own. It can
+// also be a peer's move or recursive deletion, whose versions this node derives.
 type operation struct {
 	ld *ledger
 	by reconcile.Author
 
-	silent bool // a treeOp announces and audits its versions
+	// silent is true if commit is not to announce and audit each version, because a treeOp does that for all.
+	silent bool
 	locked bool // a user or a program of this node has locked the file
 }
 
@@ -39,7 +45,8 @@ func (ld *ledger) beginMove(from string, token merkle.Token) (operation, error) 
 	return o, err
 }
 
-// version completes e, which may be nil, with its gaps and its flag Locked. Call it before e is written to an intent.
+// version returns e with its gaps, and with the flag Locked if the operation has it. e may be nil. It must be called
+// before e is written to an intent.
 func (o operation) version(e *merkle.Entry, from lostversions.Source) *merkle.Entry {
 	if o.locked && e.Live() {
 		v := e.Version
@@ -49,7 +56,7 @@ func (o operation) version(e *merkle.Entry, from lostversions.Source) *merkle.En
 	return o.ld.lostVersions.WithGaps(e, o.by, from, o.ld.catalog.Horizon())
 }
 
-// after is version for an entry that depends only on old, the version that it replaces.
+// after calls version for an entry e that derives only from old, the version that it replaces.
 func (o operation) after(old, e *merkle.Entry) *merkle.Entry {
 	return o.version(e, lostversions.Source{Old: old})
 }
@@ -59,14 +66,16 @@ func (o operation) deletion(old *merkle.Entry) *merkle.Entry {
 	return o.after(old, reconcile.Publish(old, nil, o.by))
 }
 
-// prepareParents is reconcile.MakeWay, with the directory as a version of the operation.
+// prepareParents returns the plan that turns path into a directory, and the file obstacle that is there into a conflict
+// copy: see reconcile.MakeWay. The directory is a version of this operation.
 func (o operation) prepareParents(path string, obstacle *merkle.Entry, dir *merkle.Attributes) reconcile.Plan {
 	plan := reconcile.MakeWay(path, obstacle, dir, o.by)
 	plan.Entry = o.after(obstacle, plan.Entry)
 	return plan
 }
 
-// A newVersion is a result of operation.version whose path is ready: the disk and the record agree with it.
+// A newVersion is the argument of commit. Its entry must come from operation.version, and the disk and the record of
+// the path must already match it.
 type newVersion struct {
 	path   string
 	entry  *merkle.Entry
@@ -82,7 +91,7 @@ func (o operation) commit(v newVersion) {
 	o.entered()
 	ld.onOwnVersion(v)
 	ld.bases.NoteReplaced(v.path, v.base, v.entry)
-	ld.bases.NoteBase(v.path, v.joint) // before the next, which is needed more often and is to be dropped later
+	ld.bases.NoteBase(v.path, v.joint) // first, so that it is dropped before the next base, which is needed more often
 	ld.bases.NoteReplaced(v.path, v.merged, v.entry)
 	ld.bases.Keep(v.path, v.entry.Content, v.data)
 	if o.silent {
@@ -99,6 +108,7 @@ func (o operation) commit(v newVersion) {
 	ld.log.Debug("published", "path", v.path, "kind", v.entry.Kind.String())
 }
 
-// entered notes that the operation's versions enter the tree in this turn. It takes the place of commit for those that
-// enter as a peer's would: in a bundle, with a moved subtree, or by way of apply.
+// entered records that the operation's stamp is now in the tree, so that this node may claim to have seen it. commit
+// calls it. It must be called directly if the versions enter in another way: in a bundle, with a moved subtree, or
+// through the applier.
 func (o operation) entered() { o.ld.catalog.Stamped(o.by) }

@@ -11,19 +11,33 @@ import (
 	"resonate/merkle"
 )
 
-// A withdrawer takes the entries out of the tree that have become ignored before anybody has heard of them: see
-// catalog/unshared.go. While a session is open, each entry counts as heard of, unless a joining node hides it.
-type withdrawer struct {
-	ld    *ledger
-	shown *lostversions.SentLimit
-	due   map[string]bool // the directories whose rules have changed
-	open  bool            // a session has begun since shown was last raised
+// A user may add an ignore rule just after the files that it matches were scanned. If no other machine has seen their
+// entries yet, they should stay private. So such entries are withdrawn: taken out of the tree, as if they had always
+// been ignored. An entry that a peer may have seen must stay, or the trees would differ for ever. catalog/unshared.go
+// finds the entries.
+//
+// This file tracks which of this node's stamps were shown to others, and withdraws before any more are shown. While a
+// session with a peer is open, all entries count as shown, unless this node is joining and still hides its own. A store
+// sees only the copies of the tree that are uploaded to it.
 
-	exported merkle.Stamp // the last stamp in the copy of the tree for the store
-	outdated bool         // that copy has entries that were withdrawn since
+// A withdrawer takes the entries out of the tree that became ignored before any peer or store saw them.
+type withdrawer struct {
+	ld *ledger
+	// shown has the last stamp of this node that another machine may know.
+	shown *lostversions.SentLimit
+	// due has the directories whose rules have changed since the last withdrawDue.
+	due map[string]bool
+	// open is true from the time that a session shows the tree until withdrawDue finds no such session.
+	open bool
+
+	// exported is this node's last stamp when the tree was last copied for the store.
+	exported merkle.Stamp
+	// outdated is true if entries were withdrawn since that copy was made.
+	outdated bool
 }
 
-// load reads what was shown. A node that knows no other has shown nothing. Rules may have changed while it did not run.
+// load initializes w from the saved state. If none is saved, a node that knows no other has shown nothing, and any
+// other node everything. The whole folder is due, because the rules may have changed while the node was not running.
 func (w *withdrawer) load(ld *ledger) {
 	var stamp merkle.Stamp
 	if len(ld.members) > 0 || len(ld.Members().Guests()) > 0 {
@@ -32,25 +46,28 @@ func (w *withdrawer) load(ld *ledger) {
 	*w = withdrawer{ld: ld, shown: lostversions.LoadSentLimit(ld.folder.State, stamp), due: map[string]bool{"": true}}
 }
 
-// note notes that the rules of a directory have changed.
+// note records that the ignore rules of dir have changed.
 func (w *withdrawer) note(dir string) {
-	if w.due != nil { // else load follows
+	if w.due != nil { // before load, nothing is needed: it makes the whole folder due
 		w.due[dir] = true
 		w.ld.loop.WakeIn(0)
 	}
 }
 
-// hears reports whether a session shows the tree to another machine. A store gets only what is exported.
+// hears reports whether a session with p shows it the tree. A witness has no tree, and a store gets only what is
+// exported.
 func (w *withdrawer) hears(p *peer) bool {
 	return !w.ld.sessions.IsStore(p.ID) && !w.ld.sessions.IsWitness(p.ID)
 }
 
-// hides reports whether this node is joining, and has yet to show an entry of its own: see joining/rules.go.
+// hides reports whether this node is joining a folder, and has not shown any of its own entries yet: see
+// joining/rules.go.
 func (w *withdrawer) hides() bool {
 	return w.ld.newcomer.Sorting() && !w.open && w.shown.Heard(w.ld.self, w.ld.members) == 0
 }
 
-// reveal withdraws the hidden entries that are ignored. The others count as heard of from now on.
+// reveal ends the hiding of a joining node. It withdraws the entries that the folder's rules ignore, and the others
+// count as shown from now on.
 func (w *withdrawer) reveal() {
 	if w.hides() {
 		w.withdraw(w.ld.catalog.Withdrawable([]string{""}, 0, w.ld.notes.Notes))
@@ -58,13 +75,14 @@ func (w *withdrawer) reveal() {
 	}
 }
 
-// show notes that peers can see the tree.
+// show records that peers can now see all entries.
 func (w *withdrawer) show() error {
 	w.open = true
 	return w.shown.Raise(w.ld.catalog.Stamps.Last())
 }
 
-// withdrawDue withdraws what is due. Each turn calls it, and so does whatever shows the tree.
+// withdrawDue withdraws the unshown entries that have become ignored in the due directories. It withdraws nothing while
+// a peer is connected. It runs in each turn, and before the tree is shown to a peer or a store.
 func (w *withdrawer) withdrawDue() {
 	ld := w.ld
 	defer clear(w.due)
@@ -82,7 +100,7 @@ func (w *withdrawer) withdrawDue() {
 	last := ld.catalog.Stamps.Last()
 	if w.open {
 		w.open = false
-		_ = w.shown.Raise(last) // the beginning of the session has removed its file
+		_ = w.shown.Raise(last) // this need not write: the saved limit was removed when the session began
 	}
 	if heard := w.shown.Heard(ld.self, ld.members); last > heard {
 		w.shown.Keep()
@@ -94,10 +112,11 @@ func (w *withdrawer) withdrawDue() {
 	}
 }
 
+// withdraw removes the entries and records of paths.
 func (w *withdrawer) withdraw(paths []string) {
 	ld := w.ld
 	for _, path := range paths {
-		if ld.at(path).is(inbound) && !w.hides() { // the store has that path
+		if ld.at(path).is(inbound) && !w.hides() { // a store has announced the path, so it is already shared
 			continue
 		}
 		w.withdrawEntry(path)
@@ -119,7 +138,8 @@ func (w *withdrawer) withdrawEntry(path string) {
 	w.outdated = true
 }
 
-// beforeSession is called before a session begins.
+// beforeSession withdraws what is due, and then records that p can see the tree. It must be called before the session
+// with p begins.
 func (w *withdrawer) beforeSession(p *peer) error {
 	if !w.hears(p) {
 		return nil
@@ -136,12 +156,14 @@ func (w *withdrawer) beforeExport() {
 	w.exported, w.outdated = w.ld.catalog.Stamps.Last(), false
 }
 
-// beforeUpload is called before that copy is uploaded. It returns false if the copy has to be made again.
+// beforeUpload is called before the copy of the tree is uploaded, and records its entries as shown. It returns false if
+// the copy has withdrawn entries, and has to be made again.
 func (w *withdrawer) beforeUpload() (bool, error) {
 	if w.withdrawDue(); w.outdated {
 		return false, nil
 	}
-	if err := w.ld.CheckRoom(members.ID(w.ld.self), MaxWriters); err != nil { // no member has admitted it, or met it
+	// No member has checked the limit for a node that joins through a store.
+	if err := w.ld.CheckRoom(members.ID(w.ld.self), MaxWriters); err != nil {
 		return false, err
 	}
 	return true, w.shown.Raise(w.exported)

@@ -9,17 +9,21 @@ import (
 	"resonate/internal/engine/subset/partial"
 )
 
-// The mountView owns what a mount has registered, and the demands: the downloads that programs wait for. It notifies
-// the mount of the versions that arrive.
+// The mountView is the replica's side of the mount. It owns the registered Mount, and the demands: the downloads that
+// programs wait for (mountview_demands.go). It notifies the mount when a file is downloaded, edited, replaced or
+// renamed by a peer, so that programs with open files see what they would see on a local disk.
 //
-// It may begin and end demands, and withdraw their downloads. It changes neither the tree nor the folder's files.
+// It may begin and end demands, and cancel their downloads. It changes neither the tree nor the folder's files.
 type mountView struct {
 	*ledger
 	backlog *backlog
 
-	registered   atomic.Pointer[Mount] // see ShowIn
-	arrivals     map[arrival]string    // the files that were last put in place
-	earlyReaders partial.Joined        // the programs that read a version before it is in place
+	// registered is the mount that ShowIn has registered, if any.
+	registered atomic.Pointer[Mount]
+	// arrivals has the paths of recently received files: see noteArrived.
+	arrivals map[arrival]string
+	// earlyReaders has the programs that read an incoming version before it is in the folder.
+	earlyReaders partial.Joined
 	ahead        readAhead
 }
 

@@ -9,23 +9,30 @@ import (
 	"resonate/merkle"
 )
 
-// A demand is a file whose content programs wait for.
+// This file keeps the demands. A lazy node downloads a file only while its path has a demand, or is pinned. A program's
+// read creates one, and so do read-ahead and a peer that can get the file only through this node. lazy_download.go
+// drives the download, and ends the demand when the file is here or cannot be fetched.
+
+// A demand is a request to download one file. All programs that wait for the file share it.
 type demand struct {
-	users   int
-	ahead   int  // those of them that read the file while it is downloaded
-	guessed bool // it began as read-ahead
+	// users is the number of programs that wait.
+	users int
+	// ahead is how many of the users read the file while it is being downloaded.
+	ahead int
+	// guessed is true if read-ahead has created the demand, and no peer has asked for the file.
+	guessed bool
 	since   time.Time
 	over    chan struct{} // closed when the download ends
 	err     error         // why it failed
 }
 
-// isReadMeanwhile reports whether all programs that want the file read it while it is downloaded.
-func (d *demand) isReadMeanwhile() bool { return d.ahead > 0 && d.ahead == d.users }
+// isReadDuringDownload reports whether all programs that want the file read it while it is downloaded.
+func (d *demand) isReadDuringDownload() bool { return d.ahead > 0 && d.ahead == d.users }
 
-// isGuess reports whether a file is only read ahead.
-func (d *demand) isGuess() bool { return d.guessed && d.users == 0 }
+// isOnlyReadAhead reports whether only read-ahead wants the file.
+func (d *demand) isOnlyReadAhead() bool { return d.guessed && d.users == 0 }
 
-// addDemand returns the demand for a file that is elsewhere, and creates it if there is none.
+// addDemand returns the demand for a file that is not downloaded, and creates it if there is none.
 func (mv *mountView) addDemand(path string) *demand {
 	if mv.at(path).demand == nil {
 		mv.paths.setDemand(path, &demand{since: time.Now(), over: make(chan struct{})})
@@ -35,7 +42,9 @@ func (mv *mountView) addDemand(path string) *demand {
 	return mv.at(path).demand
 }
 
-// endDemand wakes the programs that wait for a file, with err if it has not arrived.
+// endDemand ends the demand at path, and wakes the programs that wait for it. If err is nil, the file has arrived, and
+// is announced again to the peers that have searched for it. Otherwise the download is canceled, unless the file is
+// pinned, held or reported as lost.
 func (mv *mountView) endDemand(path string, err error) {
 	d := mv.at(path).demand
 	mv.paths.setDemand(path, nil)
@@ -59,9 +68,10 @@ func (mv *mountView) endDemand(path string, err error) {
 	mv.problem(path, "", "")
 }
 
-// endDownload ends the download of the synced version of a path. Programs that read it meanwhile go on from peers.
+// endDownload cancels the download of the synced version of a path. Programs that are reading the partial file continue
+// to read from peers.
 func (mv *mountView) endDownload(path string) {
-	if d := mv.at(path).demand; d != nil && d.isReadMeanwhile() {
+	if d := mv.at(path).demand; d != nil && d.isReadDuringDownload() {
 		mv.endDemand(path, partial.ErrEdited)
 	}
 	if in := mv.at(path).first(); in != nil && in.own && in.counted {
@@ -71,15 +81,16 @@ func (mv *mountView) endDownload(path string) {
 	mv.loop.WakeIn(0)
 }
 
-// fetchFor downloads a file for a peer that has found no other source, and has asked this node to search for it. The
-// peer may not be connected with the nodes that have it.
+// fetchFor downloads a file on behalf of p, which has searched for it here after finding no other source. p may have no
+// connection to the nodes that store the file. Nothing happens unless this node has a peer other than p.
 func (mv *mountView) fetchFor(p *peer, path string) {
 	if mv.isNotDownloaded(path) && (len(mv.peers) > 1 || p.Guest && len(mv.peers) > 0) && slices.Contains(mv.at(path).seekers, p) {
 		mv.addDemand(path).guessed = false
 	}
 }
 
-// noteSeeker notes a peer's search for a file that is not downloaded. That is its request to fetch the file.
+// noteSeeker records that p has searched for a content that this node has in its tree but has not downloaded, and
+// starts to download it for p.
 func (mv *mountView) noteSeeker(p *peer, path string, content merkle.Hash) {
 	if !mv.isConnected(p) || !mv.isNotDownloaded(path) || mv.tree.Get(path).Content != content {
 		return

@@ -7,14 +7,17 @@ import (
 	"resonate/merkle"
 )
 
-// This file tells the mount of the files that are not downloaded, and asks it which files are open.
+// This file notifies the mount when a file that is not downloaded arrives or is renamed, and asks the mount which files
+// are open. mountview.go describes the part.
 
-// isHiddenDownload reports whether in fetches the synced version of a file, and a mount hides that.
+// isHiddenDownload reports whether in downloads a file that the mount of a lazy node already shows. To programs in the
+// mount, that is no change.
 func (mv *mountView) isHiddenDownload(in *incoming) bool {
 	return mv.o.Lazy && mv.isMounted() && in.own && in.theirs.Kind == merkle.File
 }
 
-// beginDownload notifies the mount that a file which is not downloaded is about to be put on the disk.
+// beginDownload notifies the mount that a file which was not downloaded is about to be put on the disk. The caller must
+// call done afterwards, and say whether it succeeded.
 func (mv *mountView) beginDownload(path string) (done func(placed bool)) {
 	if m := mv.mount(); m != nil && mv.o.Lazy && mv.catalog.LastDisk(path).Kind == 0 && mv.at(path).held == nil {
 		return m.Download(path)
@@ -36,8 +39,9 @@ func (mv *mountView) notifyMountOfMove(from, to string, e *merkle.Entry) {
 	}
 }
 
-// followedName returns the name that the change of a path to e waits for, or "". A peer has renamed a file that is open
-// here, and the new name is not downloaded. The open file can only follow to a file on the disk.
+// followedName returns the path whose download the deletion e has to wait for, or "". That is the case if e is the old
+// half of a peer's rename, a program here has the file open, and the new name is not downloaded. The mount can only
+// redirect an open file to a file on the disk.
 func (mv *mountView) followedName(in *incoming, e *merkle.Entry) string {
 	if !mv.o.Lazy || e == nil || e.Live() || time.Since(in.receivedAt) > maxArrival {
 		return ""
@@ -48,6 +52,7 @@ func (mv *mountView) followedName(in *incoming, e *merkle.Entry) string {
 	return ""
 }
 
+// probe returns a Probe that finds open files, both in the plain folder and in the mount.
 func (mv *mountView) probe() inuse.Probe {
 	return inuse.Probe{Root: mv.root, Mount: mv.mount()}
 }

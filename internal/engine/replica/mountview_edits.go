@@ -8,9 +8,13 @@ import (
 	"resonate/merkle"
 )
 
-// A version records when its file was last replaced by another, as by a rename over it. A node that has already seen
-// that replacement treats the version as an edit in place, which programs with the file open in its mount see.
-// Otherwise they keep the old file. Versions from earlier releases do not record that, and count as edits.
+// On a local disk, a program with an open file sees edits in place, but keeps the old file if another one is renamed
+// over it. This file gives programs in the mount the same behavior for peers' changes, although the replica swaps in a
+// new file in both cases.
+//
+// A version records when its file was last replaced by another. If the synced version has already seen that
+// replacement, the new version is an edit in place, and the mount redirects open files to it. Otherwise they keep the
+// old file. Versions from earlier releases do not record replacements, and count as edits.
 
 // An arrival identifies a received file across a rename, which keeps both values.
 type arrival struct {
@@ -21,7 +25,8 @@ type arrival struct {
 // maxArrivals limits how many received files are remembered.
 const maxArrivals = 4096
 
-// noteArrived remembers a file that was put in place. A rename over another file comes as that and a deletion.
+// noteArrived remembers a received file that is now in the folder. A peer's rename over another file arrives as a new
+// file followed by a deletion, and arrivedAs pairs the two.
 func (mv *mountView) noteArrived(path string, e *merkle.Entry) {
 	if !mv.isMounted() || e.Kind != merkle.File {
 		return
@@ -35,7 +40,8 @@ func (mv *mountView) noteArrived(path string, e *merkle.Entry) {
 	mv.arrivals[arrival{e.Content, e.MTime}] = path
 }
 
-// beginRemoval notifies the mount if the file that a put deletes has just arrived under another name.
+// beginRemoval is called before a peer's deletion is applied. If the file has just arrived under another name, it has
+// the mount redirect open files there. The caller must call done afterwards.
 func (mv *mountView) beginRemoval(path string, deletion *merkle.Entry) (done func(removed bool)) {
 	if m, to := mv.mount(), mv.arrivedAs(path, deletion); m != nil && to != "" {
 		return m.Edit(path, to)
@@ -43,7 +49,8 @@ func (mv *mountView) beginRemoval(path string, deletion *merkle.Entry) (done fun
 	return func(bool) {}
 }
 
-// arrivedAs returns the name under which the file at path has just arrived from the author of its deletion, or "".
+// arrivedAs returns the new name of the file at path if its deletion is half of a rename, and otherwise "". It takes a
+// file with the same content and mtime, recently received from the author of the deletion, for the other half.
 func (mv *mountView) arrivedAs(path string, deletion *merkle.Entry) string {
 	synced := mv.tree.Get(path)
 	if !synced.Live() {
@@ -57,7 +64,8 @@ func (mv *mountView) arrivedAs(path string, deletion *merkle.Entry) string {
 	return to
 }
 
-// beginSwap notifies the mount if the temporary file of a put is about to replace the synced one, as an edit.
+// beginSwap is called before an incoming file is swapped in. If that is an edit in place, it has the mount redirect
+// open files to the new file. The caller must call done afterwards.
 func (mv *mountView) beginSwap(p *placer.Prepared) (done func(swapped bool)) {
 	m := mv.mount()
 	if m == nil || p.Does != placer.Swap {
@@ -71,11 +79,14 @@ func (mv *mountView) beginSwap(p *placer.Prepared) (done func(swapped bool)) {
 }
 
 const (
-	mtimeLag   = 10 * time.Millisecond // by which an mtime may precede its write: the kernel's clock is coarse
-	publishLag = time.Second           // by which a write is taken to precede its stamp, if the mtime says nothing
+	// mtimeLag is how much earlier than its write an mtime may be, because the kernel's clock is coarse.
+	mtimeLag = 10 * time.Millisecond
+	// publishLag is the assumed time between a write and its stamp, if the mtime does not show when the write was.
+	publishLag = time.Second
 )
 
-// editTime returns the period in which the edit e of a file was finished, by its author's clock, but not after now.
+// editTime estimates when the author finished the edit that turned before into e. The period is by the author's clock,
+// and does not extend beyond now.
 func editTime(before, e *merkle.Entry, now time.Time) (from, until time.Time) {
 	earlier := func(a, b time.Time) time.Time { return time.Unix(0, min(a.UnixNano(), b.UnixNano())) }
 	published := earlier(time.UnixMicro(int64(e.Version.Stamp)), now)
@@ -86,8 +97,8 @@ func editTime(before, e *merkle.Entry, now time.Time) (from, until time.Time) {
 	return earlier(written, published), earlier(written.Add(mtimeLag), published)
 }
 
-// showNotDownloaded notifies the mount before e follows a version that is not downloaded, which programs may be
-// reading. It reports whether e is an edit in place.
+// showNotDownloaded notifies the mount that e is about to replace a version which is not downloaded, and which programs
+// may be reading from peers. It reports whether e is an edit in place.
 func (mv *mountView) showNotDownloaded(path string, e *merkle.Entry) (edit bool) {
 	m := mv.mount()
 	if m == nil || !mv.o.Lazy || !e.Live() {
@@ -109,7 +120,8 @@ func (mv *mountView) showNotDownloaded(path string, e *merkle.Entry) (edit bool)
 	return true
 }
 
-// replacesInMount reports whether a version is of another file than the synced one, and a mount may have that open.
+// replacesInMount reports whether the folder is mounted, and e replaces the synced file instead of editing it. Programs
+// that have the old file open must then keep it.
 func (mv *mountView) replacesInMount(path string, e *merkle.Entry) bool {
 	if !mv.isMounted() {
 		return false

@@ -8,11 +8,12 @@ import (
 	"resonate/merkle"
 )
 
-// A lazy node may have a version in its tree whose writer has left with the only copy: no other machine was connected
-// then, or the upload had stalled. Meanwhile the mount shows the previous version, and streams it from a peer.
+// A lazy node may have a version in its tree whose writer has left with the only copy, because no other machine was
+// connected or the upload had stalled. Reading the file would fail until the writer returns. So the mount shows the
+// previous version as a stand-in, and streams it from a peer without storing it.
 
-// standIn returns the version that is shown in place of the synced one, or nil. There is one while the writer is
-// absent, and all present peers that keep files still wait for the synced version.
+// standIn returns the previous version of path if the mount shows it in place of the synced one, and otherwise nil. It
+// does so while the writer is absent, and none of the connected peers that store files has the synced version yet.
 func (mv *mountView) standIn(path string) *merkle.Entry {
 	old, ok := mv.search.previous.known[path]
 	e := mv.tree.Get(path)
@@ -35,8 +36,8 @@ func (mv *mountView) standIn(path string) *merkle.Entry {
 	return old.entry
 }
 
-// readsPrevious reports whether a program that reads a file gets a stand-in. A save that follows is then concurrent
-// with the synced version.
+// readsPrevious reports whether a program that reads path now gets a stand-in. If so, it records the read, so that a
+// later save counts as concurrent with the synced version.
 func (mv *mountView) readsPrevious(path string) bool {
 	if mv.standIn(path) == nil {
 		return false
@@ -46,7 +47,8 @@ func (mv *mountView) readsPrevious(path string) bool {
 	return true
 }
 
-// expirePreviousVersions tells the mount when a stand-in has ended, so that only its present readers keep it.
+// expirePreviousVersions notifies the mount of the stand-ins that were read and have ended. Programs that have one open
+// keep it, and later opens get the synced version.
 func (mv *mountView) expirePreviousVersions() {
 	maps.DeleteFunc(mv.search.previous.read, func(path string, _ bool) bool {
 		ended := mv.standIn(path) == nil

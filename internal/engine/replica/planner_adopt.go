@@ -2,9 +2,11 @@ package replica
 
 import "slices"
 
-// This file makes a version wait while a new node may have the same file: see approvals_adopt.go.
+// This file makes an incoming version wait until a new node has read its own file at that path, which may be equal.
+// approvals_adopt.go explains adoption.
 
-// leader returns the announcer of a version whose equal this node may have without knowing it yet, or nil.
+// leader returns the peer whose version in this node may adopt, or nil if adoption does not apply. That is a peer which
+// has announced in, and whose versions this node takes for equal files: see session.Peer.Leads.
 func (pl *planner) leader(in *incoming) *peer {
 	dir := in.path
 	if !in.theirs.IsDir() {
@@ -17,7 +19,8 @@ func (pl *planner) leader(in *incoming) *peer {
 	return in.from[i]
 }
 
-// unreadOwnFiles returns the directory that has to be listed and read before such a version goes on. in may be nil.
+// unreadOwnFiles returns the local directory that has to be listed and read before it is known whether in can be
+// adopted. unread is false if there is none, or in is nil.
 func (pl *planner) unreadOwnFiles(in *incoming) (dir string, unread bool) {
 	if in == nil || in.edit || pl.leader(in) == nil {
 		return "", false

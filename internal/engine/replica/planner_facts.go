@@ -12,9 +12,11 @@ import (
 	"resonate/pkg/appfiles"
 )
 
-// This file gathers the expensive facts of an incoming version. It changes nothing.
+// This file gathers the expensive facts of an incoming version: those from the tree, the disk and the rules.
+// reconcile.LocalState describes each fact, and planner.go says how they are used.
 
-// examineFor is examine for an incoming version.
+// examineFor fills in f.LocalState for the incoming version in. It stops as soon as the remaining facts cannot affect
+// the step: if the version changes nothing, is ignored, or causes no conflict that could be merged.
 func (pl *planner) examineFor(f *reconcile.Facts, in *incoming, now time.Time) {
 	p, mine, path := &f.LocalState, f.LocalState.Synced, f.Path
 	p.DeletedEverywhere = pl.isObsolete(in, mine)
@@ -52,7 +54,7 @@ func (pl *planner) examineFor(f *reconcile.Facts, in *incoming, now time.Time) {
 	p.StaleLink, p.Content = pl.applier.linkIsStale(in, plan), !pl.needsContent(in, mine, plan)
 	p.ContentMovesTo = pl.awaitedCopy(in, mine)
 	p.DirReady = dir == "" || !in.theirs.Live() || !pl.at(dir).held.local() && pl.catalog.LastDisk(dir).Kind == merkle.Dir
-	p.DirStaged, p.Vacant, p.SmallEnoughToStage = pl.paths.openStaged(dir) != nil, pl.vacant(path, plan.Entry), pl.mayGather(in)
+	p.DirStaged, p.Vacant, p.SmallEnoughToStage = pl.paths.openStaged(dir) != nil, pl.mayStageAt(path, plan.Entry), pl.mayStageDir(in)
 	p.Replaced = mine != nil && slices.ContainsFunc(pl.at(path).incoming[1:], func(later *incoming) bool {
 		return later.theirs.Version.Vector.Compare(mine.Version.Vector) == merkle.After
 	})
@@ -71,7 +73,9 @@ func (pl *planner) examineFor(f *reconcile.Facts, in *incoming, now time.Time) {
 	}
 }
 
-// staysOffDisk reports whether mine, the synced version, is not fetched for in. A withheld one is only by a retry.
+// staysOffDisk reports whether the synced version mine, which is not on this disk, is to stay off it while in is
+// handled. That is so if the path is ignored or unselected. If the peers withhold mine, only a retry of mine itself
+// fetches it.
 func (pl *planner) staysOffDisk(in *incoming, mine *merkle.Entry) bool {
 	if pl.catalog.IsWithheld(in.path) {
 		return !in.own
@@ -79,7 +83,7 @@ func (pl *planner) staysOffDisk(in *incoming, mine *merkle.Entry) bool {
 	return pl.catalog.Skips(in.path, mine.IsDir())
 }
 
-// isAuthorAway reports whether another node has written a version, and is not connected.
+// isAuthorAway reports whether e was written by another node that is not connected now.
 func (pl *planner) isAuthorAway(e *merkle.Entry) bool {
 	author := e.Version.Origin().Node
 	return author != pl.self && pl.peers[author] == nil
@@ -90,7 +94,7 @@ func (pl *planner) isFromStore(in *incoming) bool {
 	return len(in.from) == 1 && pl.sessions.IsStore(in.from[0].ID)
 }
 
-// needsContent reports whether the plan wants bytes that are not at the path already.
+// needsContent reports whether carrying out the plan needs file content that is not at its destination already.
 func (pl *planner) needsContent(in *incoming, mine *merkle.Entry, plan reconcile.Plan) bool {
 	e, path := plan.Entry, in.path
 	if plan.Copy == in.theirs {
@@ -120,24 +124,27 @@ func (pl *planner) wouldCreate(in *incoming) bool {
 	return s.Do == reconcile.DoPut && s.Plan == reconcile.Plan{Entry: in.theirs}
 }
 
-// conflictFacts finds out whether this node could merge a peer's version with the synced one.
+// conflictFacts gathers what decides whether this node merges in with the synced version mine: their common base,
+// whether the file is binary, and what their authors have answered.
 func (pl *planner) conflictFacts(in *incoming, mine *merkle.Entry) reconcile.Conflict {
 	var c reconcile.Conflict
-	isAuthor := mine.Version.Author == pl.self || in.theirs.Version.Author == pl.self // else it cannot know whether it may
+	// Only the author of one of the versions can know whether it may merge them.
+	isAuthor := mine.Version.Author == pl.self || in.theirs.Version.Author == pl.self
 	if isAuthor && !in.baseless {
 		c.Base = pl.bases.Common(in.path, in.theirs)
 	}
 	c.Binary = c.Base != nil && pl.bases.IsBinary(c.Base.Content) || pl.looksBinary(in.path)
-	if held, _ := pl.mountLocks.Covers(in.path); !held { // else no other node gets the lock
+	if held, _ := pl.mountLocks.Covers(in.path); !held { // while the lock is held here, no other node can merge
 		c.Authors = pl.inquiries.State(in.question, time.Now())
 	}
 	return c
 }
 
-// isObsolete reports whether an incoming version was deleted so long ago that every member knows.
+// isObsolete reports whether in is a version of a path that was deleted so long ago that its tombstone is dropped.
+// Applying it would bring the deleted file back.
 //
-// One that the horizon has passed while it was queued was not: its deletion would have been queued behind it. Its
-// author has lost it instead, and has gone on with later stamps.
+// A version that was above the horizon when it was queued is never obsolete, because its deletion would have been
+// queued behind it. If the horizon has passed it since, its author has lost it and has continued with later stamps.
 func (pl *planner) isObsolete(in *incoming, mine *merkle.Entry) bool {
 	uncounted := func(p *peer) bool {
 		return !reconcile.Counted(in.theirs, pl.members[p.ID], pl.catalog.Horizon()) && !pl.Members().Inherited(members.ID(p.ID), in.theirs.Version.Vector)
@@ -155,7 +162,8 @@ func (pl *planner) isObsolete(in *incoming, mine *merkle.Entry) bool {
 	})
 }
 
-// awaitedInUnit returns the file that an incoming version waits for, because its unit is held or may yet be; or "".
+// awaitedInUnit returns the path that in has to wait for because their repository or database is held, or may still be
+// held. It returns "" if there is none.
 func (pl *planner) awaitedInUnit(in *incoming) string {
 	if pl.review.MayHoldUnit(in.path) || pl.backlog.readsRestoredDatabase(in.path) {
 		u, _ := appfiles.Of(in.path, appfiles.ByName)
@@ -167,8 +175,9 @@ func (pl *planner) awaitedInUnit(in *incoming) string {
 	return pl.heldUnits.Awaited(in.path, !in.theirs.Live())
 }
 
-// vacant reports whether e can be staged at a path: nothing is or was there, and e is small.
-func (pl *planner) vacant(path string, e *merkle.Entry) bool {
+// mayStageAt reports whether e can be created at path as part of a staged group: nothing is recorded or pending there,
+// and e is neither a large file nor a hard link.
+func (pl *planner) mayStageAt(path string, e *merkle.Entry) bool {
 	rec := pl.catalog.Record(path)
 	switch {
 	case e == nil || rec != nil && (rec.Kind != 0 || rec.Ignored || rec.Behind):
@@ -181,32 +190,31 @@ func (pl *planner) vacant(path string, e *merkle.Entry) bool {
 	return e.Kind != merkle.File || e.Size <= maxStagedFile && e.Link.IsZero()
 }
 
-// mayGather reports whether in is a directory that the peer reports as neither empty nor too large.
-func (pl *planner) mayGather(in *incoming) bool {
+// mayStageDir reports whether in is a new directory that can be staged: assembled under a temporary name, and moved
+// into place with its contents. The peer must report it as neither empty nor too large.
+func (pl *planner) mayStageDir(in *incoming) bool {
 	// Below a default ACL, each file needs its rights before it is visible.
 	return in.theirs.IsDir() && in.below > 0 && in.below < maxStaged && pl.allows(stageDir, in.path) && !pl.tree.HasLive(in.path) &&
 		!pl.metadata.HasDefault(in.path)
 }
 
-// awaitedCopy returns the path that a deletion waits for, or "". That path is about to get the content of the deleted
-// file, and can take it from there without a fetch.
+// awaitedCopy returns the path that the incoming deletion in should wait for, or "". That path is about to get the same
+// content as the deleted file, and can copy it from there instead of fetching it.
 func (pl *planner) awaitedCopy(in *incoming, mine *merkle.Entry) string {
 	if in.theirs.Live() || !mine.Live() || mine.Kind != merkle.File || time.Since(in.receivedAt) > maxArrival || pl.paths.isAwaitedAbove(in.path) {
 		return ""
 	}
-	if mine.Size == 0 {
-		return pl.awaitedEmptyCopy(in, mine)
-	}
-	for path := range pl.backlog.fetcher.Paths(mine.Content) {
-		if path != in.path {
-			return path
+	if mine.Size != 0 {
+		for path := range pl.backlog.fetcher.Paths(mine.Content) {
+			if path != in.path {
+				return path
+			}
 		}
+		return pl.backlog.bundledElsewhere(mine.Content)
 	}
-	return pl.backlog.bundledElsewhere(mine.Content)
-}
 
-// awaitedEmptyCopy is awaitedCopy for an empty file, which only a mount has to follow. Its mtime identifies it.
-func (pl *planner) awaitedEmptyCopy(in *incoming, mine *merkle.Entry) string {
+	// An empty file needs no fetch, but a mount has to recognize its rename. All empty files have the same content, so
+	// the mtime identifies the file.
 	if !pl.mountView.isMounted() || pl.paths.count(inbound) > fewChanges {
 		return ""
 	}
@@ -218,5 +226,5 @@ func (pl *planner) awaitedEmptyCopy(in *incoming, mine *merkle.Entry) string {
 	return ""
 }
 
-// maxArrival is how long a deletion waits for the same content to have come under another name.
+// maxArrival is the longest that a deletion waits for the same content to arrive under another name.
 const maxArrival = fetcher.MaxWait

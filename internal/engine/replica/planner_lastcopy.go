@@ -11,21 +11,30 @@ import (
 	"resonate/merkle"
 )
 
-// A lazy node renames files without having them. If this node does not keep the new name, the deletion of the old one
-// may remove the last copy, and so may a new file there. So that waits until another node stores the file.
+// This file keeps a rename from destroying the last copy of a file. A lazy node can rename a file that it has not
+// downloaded. If this node has the file but does not keep the new name, then deleting or replacing the old name could
+// remove the only copy. So that version waits until another node stores the file under its new name.
 
 const (
-	copyTimeout = 5 * time.Second // after which that wait is reported
+	// copyTimeout is how long a version waits before that is reported as a problem.
+	copyTimeout = 5 * time.Second
+	// copyPollMin and copyPollMax bound the interval between checks, which grows with the wait.
 	copyPollMin = 20 * time.Millisecond
 	copyPollMax = 10 * time.Second
 )
 
 const lastCopyRemedy = "connect a machine that keeps the new name, or keep it here: see resonate why"
 
-// lastCopyObstacle returns the obstacle of such a version.
+// lastCopyObstacle returns an obstacle if applying in could remove the last copy of a renamed file, and otherwise the
+// zero obstacle.
 func (pl *planner) lastCopyObstacle(in *incoming, now time.Time) (none obstacle) {
 	mine, mover := pl.tree.Get(in.path), in.theirs.Version.Author
-	if !pl.mayBeOfLazyNode(in) || pl.catalog.Presence(in.path) != catalog.Here {
+	// The mover may lack the content if it is lazy, or if this node has not met it. A store has the contents of all its
+	// versions, so a version that only a store has announced is safe.
+	lazy, met := pl.lazy[mover]
+	isNode := func(p *peer) bool { return !pl.sessions.IsStore(p.ID) }
+	moverMayLack := (lazy || !met) && slices.ContainsFunc(in.from, isNode)
+	if !moverMayLack || pl.catalog.Presence(in.path) != catalog.Here {
 		return none
 	}
 	if mine.Kind != merkle.File || mine.Size == 0 || merkle.SameContent(mine, in.theirs) {
@@ -44,13 +53,6 @@ func (pl *planner) lastCopyObstacle(in *incoming, now time.Time) (none obstacle)
 		why: reconcile.ForUpload, until: now.Add(min(max(waited/4, copyPollMin), copyPollMax)), stuck: !isComing && waited > copyTimeout,
 		cause: fmt.Errorf("it was renamed to %s, which this machine does not keep, and no connected one stores", to),
 	}
-}
-
-// mayBeOfLazyNode reports whether the author of a peer's version is lazy, or is a node that this one has not met. A
-// store has the contents of its versions.
-func (pl *planner) mayBeOfLazyNode(in *incoming) bool {
-	lazy, met := pl.lazy[in.theirs.Version.Author]
-	return (lazy || !met) && slices.ContainsFunc(in.from, func(p *peer) bool { return !pl.sessions.IsStore(p.ID) })
 }
 
 // keepsFileAt reports whether this node has the file at a path, or would download one.

@@ -7,12 +7,15 @@ import (
 	"resonate/internal/reconcile"
 )
 
-// This file answers why an incoming version waits. Single puts, groups and patches ask step, and so does explain.
+// This file finds the next step of a path, and what an incoming version has to wait for. All ways to apply a version
+// (single puts, groups and patches) call step, and so does resonate why. A new kind of wait therefore belongs here.
+// planner.go describes the part.
 
 var errRulesFirst = errors.New("this machine is joining, and does not know yet whether its own file here is ignored or outdated")
 
-// step returns the next step of the first version in the queue of a path, and what keeps it from that step. in is
-// nil if there is none. step changes neither the version nor the disk: awaitObstacle does what follows.
+// step returns the next step of a path, and the obstacle that keeps its first incoming version from taking that step.
+// in is that version, or nil if the queue is empty. step changes neither the version nor the disk: the receiver acts on
+// an obstacle in awaitObstacle.
 func (pl *planner) step(in *incoming, f *reconcile.Facts, now time.Time) (reconcile.Step, obstacle) {
 	if dir, unread := pl.unreadOwnFiles(in); unread {
 		return reconcile.Step{Do: reconcile.DoWait, For: reconcile.ForPath, Path: dir}, obstacle{why: reconcile.ForScan, path: dir}
@@ -44,8 +47,8 @@ func (pl *planner) step(in *incoming, f *reconcile.Facts, now time.Time) (reconc
 	return s, pl.applier.openFileObstacle(in, s)
 }
 
-// takesVersion reports whether a step leads towards applying the first version in the queue. The others wait, change
-// only the queue, or are about what was changed here.
+// takesVersion reports whether s leads towards applying the first incoming version. The other steps only wait, change
+// the queue, or concern a local change.
 func takesVersion(s reconcile.Step, f *reconcile.Facts) bool {
 	switch s.Do {
 	case reconcile.DoWait, reconcile.DoRead, reconcile.DoAskAgain, reconcile.DoDrop, reconcile.DoRestore, reconcile.DoDefer,
@@ -61,7 +64,7 @@ func (pl *planner) next(path string, now time.Time) reconcile.Step {
 	return pl.decide(&f, now)
 }
 
-// decide returns the step that follows from facts. It examines the path if that is needed.
+// decide asks reconcile.Next for the step. If that needs the expensive facts, decide adds them to f and asks again.
 func (pl *planner) decide(f *reconcile.Facts, now time.Time) reconcile.Step {
 	s := reconcile.Next(*f)
 	if s.Do == reconcile.DoExamine {

@@ -71,12 +71,12 @@ type Replica struct {
 	withdrawal *wipeguard.Withdrawal // set before the loop ends
 	intents    *index.Intents
 	watching   sync.WaitGroup
-	abandoned  bool // Run ended before all state was saved
+	abandoned  bool // Run returned before the last commit had ended
 
 	// Devices serves the folder over SFTP.
 	Devices *device.Server
 
-	watchersLocks atomic.Pointer[lockservice.Service] // locks, for the watcher, which may run before UseLocks
+	watchersLocks atomic.Pointer[lockservice.Service] // ledger.locks for the watcher, which may run before UseLocks
 }
 
 // Identity returns the node's key.
@@ -113,10 +113,12 @@ func (r *Replica) Run(ctx context.Context) error {
 	r.loop.Go(func() { r.pruner.Run(r.ctx) })
 	r.loop.WakeIn(markerInterval)
 	r.loop.AfterEach(r.passOnFindings)
-	r.tree.Root() // for the first hello, while the peers are dialled
+	// Compute the tree's hashes now, while the peers are being dialed. The first hello needs them.
+	r.tree.Root()
 	loop.Run(r.loop, r.watcher.Batches(), r.scanner.observe, r.runTurn)
+	// The loop has ended. If the reason is that git clean has removed the marker, put that back for the next start.
 	cleaned := folder.RestoreCleaned(r.root.Name(), r.o.StateHome)
-	r.withdrawDeletions() // there are none if the marker is back
+	r.withdrawDeletions() // this does nothing if the marker is back
 	r.loop.End()          // from now on no caller waits for the loop
 	if r.readOnly.Len() > 0 && r.checkMarker() {
 		r.readOnly.UndoAll()
@@ -134,7 +136,7 @@ func (r *Replica) Run(ctx context.Context) error {
 	return errors.Join(err, r.end(err == nil))
 }
 
-// watch starts the watcher, unless that is running. It ends when the folder is released.
+// watch starts the watcher, unless it is already running. The watcher stops with the replica.
 func (r *Replica) watch() error {
 	if r.watcher != nil {
 		return nil

@@ -10,7 +10,8 @@ import (
 	"resonate/merkle"
 )
 
-// This file connects package auditlog to the replica. ledger_audit.go makes the records.
+// This file lets callers read the audit log and listen to events. Package auditlog keeps both, and ledger_audit.go
+// writes the records.
 
 // Events implements control.Daemon.
 func (r *Replica) Events(ctx context.Context, report func(control.Event) error) error {
@@ -20,7 +21,7 @@ func (r *Replica) Events(ctx context.Context, report func(control.Event) error) 
 	return r.audit.Listen(ctx, report)
 }
 
-// Changes is Events for a listener that needs no news of other nodes' locks, which would cost messages.
+// Changes is like Events, but does not subscribe to the events of other nodes' locks, which would cost messages.
 func (r *Replica) Changes(ctx context.Context, report func(control.Event) error) error {
 	return r.audit.Listen(ctx, report)
 }
@@ -28,7 +29,7 @@ func (r *Replica) Changes(ctx context.Context, report func(control.Event) error)
 // Audit implements control.Daemon.
 func (r *Replica) Audit(ctx context.Context) (control.AuditPlace, error) { return r.audit.Place(ctx) }
 
-// A auditHost is a replica as package auditlog needs it.
+// An auditHost implements auditlog.Host.
 type auditHost struct{ r *Replica }
 
 func (h auditHost) NodeName(n merkle.NodeID) string { return h.r.sessions.MemberName(n) }
@@ -42,8 +43,9 @@ type AuditQuery struct {
 // An AuditVerdict is the result of verifying the audit's hash chain.
 type AuditVerdict = audit.Verdict
 
-// ReadAudit calls each with the audit records in a node's state directory, in order, and verifies their chain. The node
-// may be running. ReadAudit notes a break in the verdict, and goes on.
+// ReadAudit calls each for the audit records in a node's state directory that q selects, oldest first, and verifies
+// their hash chain. A break in the chain is noted in the verdict, and does not stop the reading. The node may be
+// running.
 func ReadAudit(state string, q AuditQuery, each func(control.Audited) error) (AuditVerdict, error) {
 	return auditlog.Read(state, q.Path, q.Since, each)
 }

@@ -13,7 +13,10 @@ import (
 	"resonate/syncproto"
 )
 
-// This file connects package barriers to the incoming versions.
+// The next holder of a lock must start from the previous holder's last version. So a node that releases a lock leaves a
+// vector of what it has seen. If the next holder lacks any of that, it sends its peers a barrier: a request to answer
+// when they have announced all that they have. Package barriers has the protocol. This file computes the vector,
+// answers peers' barriers, and waits for the versions after a lock is granted.
 
 // handleBarrier answers a peer's barrier, or handles the peer's answer to one.
 func (r *Replica) handleBarrier(p *peer, m *syncproto.Barrier) {
@@ -34,7 +37,7 @@ func (r *Replica) handleBarrier(p *peer, m *syncproto.Barrier) {
 	r.barriers.Answer(p, m)
 }
 
-// A barriersHost is a replica as package barriers needs it.
+// A barriersHost implements barriers.Host.
 type barriersHost struct{ r *Replica }
 
 func (h barriersHost) Send(to *peer, m syncproto.Message)        { h.r.sessions.Send(to, m) }
@@ -50,6 +53,8 @@ func (h barriersHost) Relays(to *peer, path string) bool {
 	return h.r.paths.announcedByOthers(to, path) && h.r.paths.isInFlight(path)
 }
 
+// ToRelay returns the paths in the barrier's scope that have an incoming version which p has not announced. p may get
+// these only through this node, so the answer waits for them.
 func (h barriersHost) ToRelay(p *peer, m *syncproto.Barrier) (paths []string) {
 	r := h.r
 	if in := r.paths.carrier(m.Path); in != nil && r.paths.announcedByOthers(p, in.path) {
@@ -70,8 +75,9 @@ func (h barriersHost) ToRelay(p *peer, m *syncproto.Barrier) (paths []string) {
 	return paths
 }
 
-// beforeRecall returns a function that publishes the saves in scopes which the watcher withholds, so that the next
-// holder of the lock gets them. It returns nil if there are none.
+// beforeRecall is called before this node gives up a delegated lock. The watcher delays the events of a file that is
+// saved again and again, so the newest save may be unpublished. beforeRecall returns a function that publishes such
+// saves in scopes for the next holder, or nil if there are none.
 func (r *Replica) beforeRecall(scopes []locking.Scope) func(context.Context) {
 	inside := inScopes(scopes...)
 	paths := slices.DeleteFunc(r.events.Pausing(), func(path string) bool { return !inside(path) })
@@ -86,8 +92,9 @@ func (r *Replica) beforeRecall(scopes []locking.Scope) func(context.Context) {
 	}
 }
 
-// left returns what this node leaves in scopes for the next lock holder: what it has seen, joined with what earlier
-// holders left. It may be called at any time, and waits for the loop.
+// left returns the vector that this node leaves with the locks of scopes for their next holder: what it has seen,
+// joined with what earlier holders left. An empty version means that the vector is unknown or too large. It waits for
+// the loop, so the loop must not call it.
 func (r *Replica) left(scopes []locking.Scope) []locking.LastVersion {
 	var seen merkle.Vector
 	err := r.loop.Do(r.ctx, func() {
@@ -112,8 +119,8 @@ func (r *Replica) left(scopes []locking.Scope) []locking.LastVersion {
 	return out
 }
 
-// AwaitNewest returns when the folder has the newest versions in s that reachable peers have. g is the grant for s. It
-// waits as long as they are being transferred.
+// AwaitNewest returns when the folder has the newest versions in s that reachable peers have. g is the grant of the
+// lock on s. It times out only if no such version is being transferred for barriers.ContentTime.
 func (r *Replica) AwaitNewest(ctx context.Context, s locking.Scope, g *locking.Grant) error {
 	ctx, cancel := timers.WithIdleTimeout(ctx, barriers.ContentTime)
 	defer cancel()

@@ -6,8 +6,9 @@ import (
 	"resonate/locking"
 )
 
-// While a command runs under a lock, the changes in its scope are collected. They are published as one batch when it
-// exits, so no peer sees half of them (receive_batch.go). A restarted daemon keeps collecting: the command still runs.
+// While a command runs under a lock (resonate lock -- CMD), the changes in its scope are collected. They are published
+// as one batch when it exits, so no peer sees half of them (receive_batch.go). The collecting continues after a restart
+// of the daemon, because the command may still be running.
 
 // HoldBatch starts to collect the changes in s, for the lock id.
 func (r *Replica) HoldBatch(id locking.RequestID, s locking.Scope) {
@@ -20,8 +21,8 @@ func (r *Replica) Batches(ctx context.Context) (held map[locking.RequestID]locki
 	return held, err
 }
 
-// EndBatch publishes the changes made under the lock id as one batch. It returns when they are found and read.
-// AwaitPublished returns when they are published.
+// EndBatch ends the collecting for the lock id, and lets its changes be published as one batch. It returns when they
+// are all found and read. Call AwaitPublished to wait until they are published.
 func (r *Replica) EndBatch(ctx context.Context, id locking.RequestID) error {
 	var s locking.Scope
 	var held bool

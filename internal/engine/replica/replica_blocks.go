@@ -13,7 +13,9 @@ import (
 	"resonate/syncproto"
 )
 
-// A blocksHost is a replica as package blockserver needs it.
+// This file finds the files whose contents peers ask for. Package blockserver sends the bytes.
+
+// A blocksHost implements blockserver.Host.
 type blocksHost struct{ r *Replica }
 
 func (h blocksHost) MayUndo(path string) bool { return h.r.rollback.Covers(path) }
@@ -29,6 +31,8 @@ func (h blocksHost) ReadAgain(path string) bool {
 	return true
 }
 
+// MayOffer reports whether peers may begin to fetch a file that is still being hashed. It must be new, and must not
+// look like a rename, a copy of a synced file, or a temporary copy of an ignored file.
 func (h blocksHost) MayOffer(path string, info safefs.Info) bool {
 	r := h.r
 	moved := r.renames.HasLeft(info.Inode)
@@ -36,7 +40,10 @@ func (h blocksHost) MayOffer(path string, info safefs.Info) bool {
 		!r.contents.HasSize(info.Size) && !r.unpacking.MayBeCopy(path, time.Unix(0, info.CTime), time.Now())
 }
 
-func (h blocksHost) Locate(to *peer, path string, content merkle.Hash) (at blockserver.Location, has, evicts bool) {
+// Locate returns the file that has the content which the peer to wants for path. It tries a version that waits for an
+// open file to be closed, then the synced file, and then the result of an earlier Search. mustFlush is true if the peer
+// is lazy and wrote this version itself: it may evict its own copy next, so this one must be durable.
+func (h blocksHost) Locate(to *peer, path string, content merkle.Hash) (at blockserver.Location, has, mustFlush bool) {
 	r := h.r
 	at.Path = path
 	if at.File, _ = r.waiting.Content(path, content); at.File != "" {
@@ -45,7 +52,7 @@ func (h blocksHost) Locate(to *peer, path string, content merkle.Hash) (at block
 	e := r.tree.Get(path)
 	if has = e.Live() && e.Kind == merkle.File && e.Content == content; has {
 		at.File, has = r.unstorable.ContentAt(path, e)
-		evicts = r.lazy[to.ID] && e.Version.Origin().Node == to.ID && r.flusher != nil &&
+		mustFlush = r.lazy[to.ID] && e.Version.Origin().Node == to.ID && r.flusher != nil &&
 			time.Since(time.Unix(0, r.catalog.CurrentDisk(path).CTime)) < writeBackTime
 	}
 	if c := r.at(path).change; has && c != nil && c.destroysContent(e) {
@@ -55,10 +62,11 @@ func (h blocksHost) Locate(to *peer, path string, content merkle.Hash) (at block
 	if held := r.at(path).held; has && held.staysHeld() && held.destroysContent(e) {
 		has = held.attrs != nil && held.attrs.Size > e.Size // it may only have been appended to
 	}
-	if e != nil && e.Content != content { // it may not know that, if the newer version came from itself
+	if e != nil && e.Content != content { // the peer asks for a replaced version, perhaps replaced by its own
 		r.sessions.Reannounce(to, path, false)
 	}
-	// No tombstone is left to withdraw an announcement. The root does that, but would wait for the acknowledgement.
+	// The peer asks for a version whose tombstone is already dropped, so no announcement can cancel it. The root can,
+	// but is normally sent only after the peer's acknowledgement, which waits for this content.
 	if e == nil && to.HasUnsent() && to.Root == r.tree.Root().State {
 		r.sessions.SendRoot(to)
 	}
@@ -66,13 +74,14 @@ func (h blocksHost) Locate(to *peer, path string, content merkle.Hash) (at block
 		r.mountView.fetchFor(to, path)
 	}
 	if found, ok := r.search.searched[searchedFor{to.ID, content}]; !has && ok {
-		now := r.tree.Get(found.File)
-		at, has = found, folder.IsOurs(found.File) || now.Live() && now.Content == content
+		current := r.tree.Get(found.File)
+		at, has = found, folder.IsOurs(found.File) || current.Live() && current.Content == content
 	}
-	return at, has, evicts
+	return at, has, mustFlush
 }
 
-// Search implements blockserver.Host.
+// Search looks for a content under any name, and then in the history if the peer may read that. It remembers the result
+// for Locate. If the content is only in this node's tree and not downloaded, it starts to fetch it for the peer.
 func (h blocksHost) Search(to *peer, path string, content merkle.Hash, size int64) error {
 	r, at, outcome := h.r, blockserver.Location{}, syncproto.ErrGone
 	if r.search.noSearch {

@@ -10,18 +10,21 @@ import (
 	"resonate/merkle"
 )
 
-// This file connects package burstundo to the history.
+// When the user reverts a burst, its first changes have already been published (approvals_sent.go). This file undoes
+// those by restoring the earlier versions from the history, this node's or a peer's.
 
 // restoredTimeout is how long undoBurst waits for the restored versions to be sent.
 const restoredTimeout = 8 * time.Second
 
-// AwaitTakenBack returns when a revert has taken back as much of the sent changes as it can for now.
+// AwaitTakenBack returns when the current attempt to undo the published changes of a reverted burst has ended. Changes
+// that it could not undo are retried later.
 func (r *Replica) AwaitTakenBack(ctx context.Context) error {
 	return r.loop.Await(ctx, func() bool { return !r.sent.Busy() })
 }
 
-// undoBurst is burstundo.Worker.Restore. The changes stay due until their restored versions are published, so that
-// these are not held, not even after a restart.
+// undoBurst implements burstundo.Worker.Restore, and returns the paths that are done. It waits for the restored
+// versions to be published first. Until then the changes stay on the worker's list, which keeps the restored files from
+// being held as a new burst, even after a restart.
 func (r *Replica) undoBurst(ctx context.Context, changes map[string]burstundo.Change) (map[string]bool, error) {
 	host := undoHost{historyHost{r}, r.mayUndoBurst}
 	out, err := r.restorer.TakeBack(ctx, host, changes)
@@ -36,8 +39,8 @@ func (r *Replica) undoBurst(ctx context.Context, changes map[string]burstundo.Ch
 	return out.Done, err
 }
 
-// mayUndoBurst reports whether a path has no new work of a user. It ends the revert of a held change there, which would
-// only bring back what the burst has sent.
+// mayUndoBurst reports whether path may be restored, which it may not if a user has changed it since. If a held change
+// is being undone there, it cancels that undo, which would only bring back the version that the burst has published.
 func (r *Replica) mayUndoBurst(path string) bool {
 	if h := r.at(path).held; h != nil && h.Reverting && r.applier.asUndone(path) == nil {
 		r.approvals.leaveToUser(path)
@@ -45,7 +48,7 @@ func (r *Replica) mayUndoBurst(path string) bool {
 		return false
 	}
 	if r.tree.Kind(path) != merkle.Dir && r.tree.Get(path).Live() {
-		r.paths.mark(path, approved) // it may have another name than the change that is due
+		r.paths.mark(path, approved) // the restore is no burst, even if the burst's list has another name for the file
 	}
 	return true
 }

@@ -12,6 +12,9 @@ import (
 	"resonate/merkle"
 )
 
+// This file implements resonate check, which verifies the index against the folder. Package check finds the
+// differences, and calls the methods here to repair them.
+
 // Check implements control.Daemon.
 func (r *Replica) Check(ctx context.Context, o control.CheckOptions, report func(control.CheckReport) error) error {
 	q := check.Request{Folder: r.folder, Catalog: r.catalog, Events: r.events, Log: r.log, Options: o, Report: report}
@@ -21,19 +24,20 @@ func (r *Replica) Check(ctx context.Context, o control.CheckOptions, report func
 // CheckAlone is Check for a folder without a daemon. It claims the folder while it runs. Without Repair it changes
 // neither the folder nor the state. Of o it needs Dir, StateHome and Log.
 func CheckAlone(ctx context.Context, o Options, how control.CheckOptions, report func(control.CheckReport) error) (err error) {
-	p, err := folder.Visit(o.folder())
+	dir, err := folder.Visit(o.folder())
 	if err != nil {
 		return err
 	}
-	defer p.Close()
-	return check.RunAlone(ctx, check.Request{Folder: p, Log: o.Log, Options: how, Report: report})
+	defer dir.Close()
+	return check.RunAlone(ctx, check.Request{Folder: dir, Log: o.Log, Options: how, Report: report})
 }
 
-// A checkHost is a replica as package check needs it.
+// A checkHost implements check.Daemon.
 type checkHost struct{ r *Replica }
 
 func (h checkHost) Scanning() bool { return h.r.scanner.scanIsDue() }
 
+// Settled reports whether no work is pending at path. Only then is a difference between disk and index a fault.
 func (h checkHost) Settled(path string) bool {
 	p := h.r.at(path)
 	if h.r.backlog.awaitsMove(path) || h.r.goneDirs.covers(path) { // it may have no change of its own
@@ -42,6 +46,7 @@ func (h checkHost) Settled(path string) bool {
 	return !p.is(unpublished) && !h.r.paths.inUnreadDir(path) && len(p.incoming) == 0 && !p.is(deletePending)
 }
 
+// RepairChange handles a user's change that the daemon has missed, by scanning its path.
 func (h checkHost) RepairChange(it check.Item) (done string, repaired bool) {
 	h.r.scanner.scanPath(it.Path, changecheck.ByEvent)
 	h.r.approvals.triageFound()
@@ -89,7 +94,8 @@ func (h checkHost) RepairRecord(it check.Item) (done string, repaired bool) {
 	return "record updated", true
 }
 
-// fromPeers returns the report of a repair that needs a peer, and whether one is connected.
+// fromPeers returns the result of a repair that needs a peer. Without a connected one, the repair counts as not done
+// yet.
 func (h checkHost) fromPeers(done string) (string, bool) {
 	if len(h.r.peers) == 0 {
 		return done + ", as soon as one is connected", false

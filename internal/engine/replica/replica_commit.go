@@ -11,6 +11,10 @@ import (
 	"resonate/internal/folder/index"
 )
 
+// Package catalog commits changed paths to the index in groups. This file supplies their stored form, and keeps the
+// order that crash recovery relies on: the folder's files and the log of intents are on the disk before the index that
+// describes them.
+
 // finalCommit saves the remaining state when Run ends. clean says that the files match their records.
 func (r *Replica) finalCommit(clean bool) error {
 	if err := r.rules.Save(); err != nil {
@@ -29,7 +33,7 @@ func (r *Replica) finalCommit(clean bool) error {
 	return r.catalog.FinalCommit(clean)
 }
 
-// A catalogHost is a replica as package catalog needs it.
+// A catalogHost implements catalog.Host.
 type catalogHost struct{ r *Replica }
 
 func (h catalogHost) Save(path string) index.Change { return h.r.savePath(path) }
@@ -44,8 +48,9 @@ func (h catalogHost) Committed(err error, group []index.Change) {
 	}
 }
 
-// BeforeIndex writes the audit, and syncs it with the log of intents and the folder. The syncs run together, so that a
-// file system can join them. A failure of the audit is retried and reported elsewhere.
+// BeforeIndex makes the audit log, the log of intents and the group's files durable before the index is written. The
+// three syncs run concurrently, so that the file system can combine them. A failure of the audit log does not stop the
+// commit: it is retried and reported elsewhere.
 func (h catalogHost) BeforeIndex(meta *index.Meta, group []index.Change) error {
 	r := h.r
 	auditErr := r.audit.Write()

@@ -10,10 +10,12 @@ import (
 	"resonate/merkle"
 )
 
+// This file connects package conflicts, which lists and resolves conflicts for the user, to the replica.
+
 // A resolver gives a Replica the methods of control.Resolver.
 type resolver = conflicts.Resolver
 
-// A conflictsHost is a replica as package conflicts needs it.
+// A conflictsHost implements conflicts.Host.
 type conflictsHost struct{ r *Replica }
 
 func (h conflictsHost) Paths() pathview.View            { return &h.r.paths }
@@ -22,7 +24,8 @@ func (h conflictsHost) CheckClosed(path string) error {
 	return h.r.mountView.probe().CheckForUser(path)
 }
 
-// Splits leaves out a journal that has followed its database to a conflict copy. It is part of that conflict.
+// Splits returns the files at and below top that a rename has left under two names. It leaves out a journal that has
+// followed its database to a conflict copy, because that is part of the database's conflict.
 func (h conflictsHost) Splits(top string) []reconcile.Split {
 	return slices.DeleteFunc(h.r.splits.Below(top), func(s reconcile.Split) bool {
 		_, isCopy := reconcile.ParseCopy(s.New)
@@ -48,6 +51,8 @@ func (h conflictsHost) NodeName(short string) string {
 	return ""
 }
 
+// Decided scans a path that the user's resolution has changed. The change is deliberate, so it counts neither as a
+// stale save nor as part of a burst.
 func (h conflictsHost) Decided(path string) {
 	r := h.r
 	r.editors.Chosen(path)

@@ -13,7 +13,8 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// This file connects package device to the folder.
+// Package device serves the folder to phones over SFTP. This file changes the folder's files for it. To the replica
+// these are local changes, which the scanner finds and the publisher sends like a user's.
 
 // A DeviceLogin is a device that has authenticated.
 type DeviceLogin = device.Login
@@ -27,7 +28,7 @@ func newDevices(r *Replica) *device.Server {
 	})
 }
 
-// A devicesHost is a replica as package device needs it.
+// A devicesHost implements device.Host and device.Writer.
 type devicesHost struct{ conflictsHost }
 
 func (h devicesHost) Ignores(path string, info safefs.Info) bool {
@@ -37,6 +38,7 @@ func (h devicesHost) Ignores(path string, info safefs.Info) bool {
 
 func (h devicesHost) Exposes(from, to string) bool { return h.r.scanner.exposesIgnored(from, to) }
 
+// Content returns the hash of the file that info describes, or zero unless it is known to be the synced version.
 func (h devicesHost) Content(path string, info safefs.Info) merkle.Hash {
 	disk, e := h.r.catalog.CurrentDisk(path), h.r.tree.Get(path)
 	if !e.Live() || !folder.SameDisk(disk, info) || disk.CTime != info.CTime || h.r.at(path).is(mustScan|beingRead|changedHere|onHold) {
@@ -61,8 +63,8 @@ func (h devicesHost) Note(name, path, action string) {
 	h.r.audit.Add(audit.Record{Kind: audit.Device, Path: path, Name: name, Cause: action})
 }
 
-// Put moves the file to the name of the conflict copy, if there is to be one, and then swaps the two. So both are in
-// the folder at every moment.
+// Put moves an uploaded file to its path. If the old file is to become a conflict copy, the upload first moves to the
+// copy's name, and the two are then swapped. So both are in the folder at every moment.
 func (h devicesHost) Put(p device.Put) (copyPath string, err error) {
 	r, to := h.r, p.Path
 	var loser *merkle.Entry
@@ -116,8 +118,8 @@ func (h devicesHost) noteConflict(path, copyPath string, loser *merkle.Entry) {
 	h.r.audit.Add(rec)
 }
 
-// versionAt returns a version that names the conflict copy of the file at path: the synced one if that is the file,
-// and its name is free.
+// versionAt returns the version from which the name of a conflict copy of path is derived. That is the synced version
+// if it has the given content and the resulting name is free. Otherwise it is a made-up version with an unused stamp.
 func (h devicesHost) versionAt(path string, content merkle.Hash) *merkle.Entry {
 	if e := h.r.tree.Get(path); e.Live() && e.Content == content && !h.r.Exists(reconcile.ConflictPath(path, e)) {
 		return e

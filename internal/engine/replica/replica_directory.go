@@ -7,6 +7,8 @@ import (
 	"resonate/internal/engine/inspect/dirview"
 )
 
+// This file lists one directory with the sync state of each path in it. Package dirview builds the list.
+
 // Directory implements control.Daemon.
 func (r *Replica) Directory(ctx context.Context, path string) (control.DirectoryView, error) {
 	status := func(ctx context.Context) (control.Status, error) {

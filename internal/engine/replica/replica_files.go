@@ -25,20 +25,24 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// This file connects package fileapi to the scripts' requests and to the paths.
+// Scripts can read and write files through the daemon's API, with conditions on their versions. Package fileapi has the
+// protocol. This file has the replica's entry points, and tells that package whether a path can be read or written now.
+// replica_upload.go puts the files in place.
 
 // The errors of PutReceived and PutTogether.
 var (
 	// ErrLockLost reports that a lock was lost before anything was done under it.
 	ErrLockLost = fileapi.ErrLockLost
-	// ErrWithheld reports that a command runs at the path, and that all changes there may still be undone with it.
+	// ErrWithheld reports that a command with -rollback is running at the path, so any change there may still be
+	// undone.
 	ErrWithheld = fmt.Errorf("a command with -rollback is running there: %w", control.ErrNotSynced)
 )
 
-// A Received is a script's content that is to be put at some path. Only one goroutine may use it at a time.
+// A Received is content from a script, stored in a temporary file until it is put at a path. Only one goroutine may use
+// it at a time.
 type Received struct{ content *fileapi.Content }
 
-// Discard removes what was received, unless it is in place.
+// Discard removes the temporary file, unless it has been put in place.
 func (w *Received) Discard() { w.content.Discard() }
 
 // A ScriptChange is one of several changes that a script makes atomically.
@@ -48,7 +52,8 @@ type ScriptChange struct {
 	Token locking.Token // of the lock of its path
 }
 
-// ScriptPath checks a path that a script names, for a file or a lock. PutReceived takes only paths that pass.
+// ScriptPath returns an error if a script may not use path for a file or a lock. PutReceived accepts only paths that
+// pass.
 func ScriptPath(path string) error { return fileapi.CheckPath(path) }
 
 // Receive reads all of content into a temporary file. The caller must always discard the result.
@@ -87,7 +92,7 @@ func (r *Replica) OpenSynced(ctx context.Context, path string) (*control.OpenFil
 	return r.files.Open(ctx, path)
 }
 
-// A fileHost is a replica as package fileapi needs it. Its method Apply is in replica_upload.go.
+// A fileHost implements fileapi.Host, and with Apply in replica_upload.go also fileapi.Writer.
 type fileHost struct{ r *Replica }
 
 func (h fileHost) Author() (reconcile.Author, error) {
@@ -122,7 +127,7 @@ func (h fileHost) Readable(path string) error {
 	if h.r.at(path).is(onHold) {
 		return nil
 	}
-	return h.r.awaitRest(path)
+	return h.r.checkNothingPending(path)
 }
 
 func (h fileHost) Writable(path string, together bool) error {
@@ -142,11 +147,12 @@ func (h fileHost) Writable(path string, together bool) error {
 	case held != nil:
 		return fmt.Errorf("%s was changed here, and is held: %s: %w", path, r.describe(held).Cause, control.ErrNotSynced)
 	}
-	return r.awaitRest(path)
+	return r.checkNothingPending(path)
 }
 
-// awaitRest returns a LaterError while the first scan runs, or while a change at path is on its way in or out.
-func (r *Replica) awaitRest(path string) error {
+// checkNothingPending returns a fileapi.LaterError, which makes the caller retry, while the first scan runs or path has
+// an unpublished change or an incoming version. It does not block.
+func (r *Replica) checkNothingPending(path string) error {
 	if !r.catalog.Scanned() {
 		return fileapi.LaterError{Why: "the folder is still being scanned"}
 	}

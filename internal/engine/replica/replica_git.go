@@ -10,7 +10,9 @@ import (
 	"resonate/syncproto"
 )
 
-// A gitHost is a replica as package gitsync needs it.
+// This file connects package gitsync, which keeps synced git repositories consistent, to the replica.
+
+// A gitHost implements gitsync.Host.
 type gitHost struct{ conflictsHost }
 
 func (h gitHost) Unread(covers func(string) bool) bool {
@@ -44,7 +46,8 @@ func (h gitHost) UndoHeld(deletes func(string) bool) {
 	}
 }
 
-// gitJoined tells package gitsync what a peer has at the start of a session. A store shows another head each time.
+// gitJoined tells package gitsync what a peer has seen at the start of a session. It skips a store, which presents a
+// different machine's snapshot each time.
 func (r *Replica) gitJoined(p *peer, hello *syncproto.Hello) {
 	if r.sessions.IsStore(p.ID) {
 		return
@@ -58,7 +61,9 @@ func (r *Replica) gitJoined(p *peer, hello *syncproto.Hello) {
 	r.git.Joined(p.ID, seen, r.members[p.ID], hello.Highest)
 }
 
-// GivesUp implements blockserver.Host, for a git index that was refreshed here.
+// GivesUp handles a peer's request for a git index that git has refreshed here, so that the file no longer has the
+// synced bytes. It returns true, and has the file read again and published as it is. For any other file it returns
+// false.
 func (h blocksHost) GivesUp(to *peer, file string) bool {
 	if !h.r.git.Withdraws(file) {
 		return false

@@ -7,7 +7,8 @@ import (
 	"resonate/internal/network/members"
 )
 
-// A guest is a receive-only node whatever its Options say. The members enforce that: see guests.go in package session.
+// A guest may read the folder but not change it, so it runs as a receive-only node whatever its Options say. This file
+// has what Open needs for that. The members enforce the restriction: see guests.go in package session.
 
 // isGuest reports whether the stored set of members makes a folder's node a guest.
 func isGuest(f *folder.Folder) bool {
@@ -15,8 +16,9 @@ func isGuest(f *folder.Folder) bool {
 	return err == nil && set.IsGuest(set.Key().ID()) // Open reports the error
 }
 
-// disown takes the versions that only a guest has out of its tree, such as those from before it joined. The scan then
-// finds their files as new, and holds them. In the tree they would count as deleted by the members.
+// disown removes from a guest's tree the versions that only the guest has made, such as those from before it joined.
+// The scan then finds their files as new, and holds them. If they stayed in the tree, their absence on the members
+// would count as a deletion.
 func disown(r *Replica) {
 	var own []string
 	for path, e := range r.tree.All("") {

@@ -18,29 +18,34 @@ import (
 	"resonate/pkg/appfiles"
 )
 
+// This file connects package history, which lists and restores old versions, to the replica. A restored file is put
+// into the folder like a user's edit, and is then scanned and published as a new version.
+
 // History implements control.Daemon.
 func (r *Replica) History(ctx context.Context, p string) ([]control.HistoryVersion, error) {
 	return r.restorer.Local(ctx, p)
 }
 
-// UseStoreHistory has lists and restores include the versions in an encrypted store. Call it before Run.
+// UseStoreHistory makes listings and restores include the versions in an encrypted store. Call it before Run.
 func (r *Replica) UseStoreHistory(open storehistory.Opener) { r.restorer.Store = open }
 
-// HistoryLimits returns the limits for the history in a store, whose newest version has the given time: the time before
-// which versions have expired, and the most bytes. Zero is no limit.
+// HistoryLimits returns the limits for the history in a store whose newest version has the given time. Versions from
+// before expired are to be removed, and the rest may take size bytes. Zero means no limit.
 func (r *Replica) HistoryLimits(newest time.Time) (expired time.Time, size int64) {
 	return r.pruner.Limits(newest)
 }
 
-// MakeRoom has the history give way to a write of some bytes that has failed, and reports whether to try it again.
+// MakeRoom removes old versions from the history after a write of size bytes has failed with cause. It reports whether
+// the write should be tried again.
 func (r *Replica) MakeRoom(ctx context.Context, size int64, cause error) bool {
 	return r.pruner.MakeRoom(ctx, size, cause)
 }
 
-// A historyHost is a replica as package history needs it.
+// A historyHost implements history.Host.
 type historyHost struct{ r *Replica }
 
-// Settle implements history.Host.
+// Settle waits up to maxWait until the changes at and below path are published and have reached the connected peers,
+// whose histories then have the replaced versions. It returns the peers to ask, and the changes that are still unsent.
 func (h historyHost) Settle(ctx context.Context, path string, maxWait time.Duration) (s history.Settled, err error) {
 	r, covers := h.r, folder.Below(path)
 	within, cancel := context.WithTimeout(ctx, maxWait)
@@ -61,11 +66,13 @@ func (h historyHost) lacks(p *peer, covers func(string) bool) bool {
 	return !p.SendOnly && p.Root != h.r.tree.Root().State && (!p.WasEqual || h.r.sessions.HasUnsentAt(p, covers))
 }
 
+// peers lists the members whose histories a restore can use, the connected ones first, and the store last.
 func (h historyHost) peers(covers func(string) bool) (out []history.Peer) {
 	r := h.r
 	ids := slices.Concat(merkle.SortedNodes(r.peers), slices.DeleteFunc(merkle.SortedNodes(r.members), func(id merkle.NodeID) bool { return r.peers[id] != nil }))
 	for _, id := range ids {
-		if id == r.self || r.o.guest || r.sessions.IsWitness(id) || r.sessions.IsStore(id) { // no history is served then
+		// Witnesses and stores serve no history over a session, and a guest gets none.
+		if id == r.self || r.o.guest || r.sessions.IsWitness(id) || r.sessions.IsStore(id) {
 			continue
 		}
 		one := history.Peer{Name: cmp.Or(r.sessions.MemberName(id), id.Short())}
@@ -80,6 +87,7 @@ func (h historyHost) peers(covers func(string) bool) (out []history.Peer) {
 	return out
 }
 
+// unsent lists the covered local changes that peers have not got, because they are held or not published yet.
 func (h historyHost) unsent(covers func(string) bool) (out []history.Unsent) {
 	for _, path := range h.r.paths.sorted(onHold) {
 		if held := h.r.at(path).held; covers(path) && (held.ofBurst() || held.local() && held.attrs == nil) {
@@ -117,7 +125,8 @@ func (h historyHost) PutDatabase(ctx context.Context, database history.Fetched, 
 	return h.putDatabaseIf(ctx, database, journals, func(string) bool { return true })
 }
 
-// putDatabaseIf is PutDatabase, but does nothing unless mayPut allows each file that would change.
+// putDatabaseIf replaces a database and its journals by restored files, in one call on the loop. It does nothing unless
+// mayPut allows each file that would change. It removes the temporary files that it does not use.
 func (h historyHost) putDatabaseIf(ctx context.Context, database history.Fetched, journals []history.Fetched, mayPut func(string) bool) error {
 	r, left := h.r, append([]history.Fetched{database}, journals...)
 	putNext := func() error {
@@ -169,6 +178,8 @@ func (h historyHost) Mkdir(ctx context.Context, path string, mode uint32, attrs 
 	})
 }
 
+// noteRestored records the synced attributes of a restored file, so that its new version has them even if this disk
+// cannot store them.
 func (h historyHost) noteRestored(path string, attrs *merkle.Attributes) {
 	switch {
 	case attrs == nil:

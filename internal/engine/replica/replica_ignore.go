@@ -10,6 +10,8 @@ import (
 	"resonate/internal/folder/ignore"
 )
 
+// This file has the commands for this node's own ignore patterns, which apply only here and are not synced.
+
 // Ignored implements control.Daemon.
 func (r *Replica) Ignored(context.Context) ([]control.Pattern, error) {
 	if err := r.rules.OwnError(); err != nil {
@@ -47,6 +49,7 @@ func (r *Replica) CommentOwnRules(ctx context.Context, lines []string) error {
 	return r.loop.Try(ctx, func() error { return r.rules.CommentOwn(lines) })
 }
 
+// changeOwn runs change on the loop, and applies the new rules to the folder if it has changed any pattern.
 func (r *Replica) changeOwn(ctx context.Context, change func() (int, error)) (n int, err error) {
 	return loop.Call(ctx, r.loop, func() (int, error) {
 		n, err := change()
@@ -58,7 +61,7 @@ func (r *Replica) changeOwn(ctx context.Context, change func() (int, error)) (n 
 	})
 }
 
-// upgradeRules keeps a new release from changing which of the known paths are ignored.
+// upgradeRules adjusts the rules after an upgrade, so that a new release ignores the same known paths as the old one.
 func (r *Replica) upgradeRules() error {
 	err := r.rules.Upgrade(r.tree, r.forRules)
 	if r.watcher != nil && r.rules.SparesNames() { // it has begun its walk before, and may have skipped such a directory

@@ -20,10 +20,14 @@ import (
 	"resonate/pkg/timers"
 )
 
-// This file connects package joining to the replica.
+// A node that joins a folder may bring files of its own, and some may be outdated copies of the folder's. They must
+// neither replace the folder's files nor bring deleted ones back. Package joining has the rules. This file does its
+// work in the replica: it asks the members about the files, answers such questions from others, and holds the outdated
+// files.
 
 // ConsultStore has a joining node set aside the files that a store shows to be outdated. Call it before the first
-// session with the store, and before Export. past is called only for a joining node, and not on the loop.
+// session with the store, and before Export. past looks up a path's versions in the store. It is called only for a
+// joining node, and not on the loop.
 func (r *Replica) ConsultStore(ctx context.Context, store merkle.NodeID, past joining.Past) error {
 	if err := r.loop.Await(ctx, func() bool { return !r.newcomer.Sorting() || !newcomerHost{r}.Reading() }); err != nil {
 		return err
@@ -36,7 +40,7 @@ func (r *Replica) ConsultStore(ctx context.Context, store merkle.NodeID, past jo
 	return r.loop.Do(ctx, func() { r.newcomer.Answered(q, store) })
 }
 
-// A newcomerHost is a replica as package joining needs it.
+// A newcomerHost implements joining.Host.
 type newcomerHost struct{ r *Replica }
 
 func (h newcomerHost) Reading() bool {
@@ -73,6 +77,8 @@ func (h newcomerHost) IsDisposable() bool {
 	return self.Disposable
 }
 
+// Found returns the attributes of this node's file at path, published or not. It returns nil if there is none, or it is
+// held or ignored.
 func (h newcomerHost) Found(path string) *merkle.Attributes {
 	var attrs *merkle.Attributes
 	if c := h.r.at(path).change; c != nil {
@@ -86,7 +92,8 @@ func (h newcomerHost) Found(path string) *merkle.Attributes {
 	return attrs
 }
 
-// membersBut returns the connected members that have files, except one. Guests are not among the replica's peers.
+// membersBut returns the connected members that have files, except the given one. Guests are not among the replica's
+// peers.
 func (h newcomerHost) membersBut(except merkle.NodeID) (peers []history.Peer) {
 	for _, id := range merkle.SortedNodes(h.r.peers) {
 		if p := h.r.peers[id]; id != except && h.r.withdrawer.hears(p) {
@@ -96,6 +103,8 @@ func (h newcomerHost) membersBut(except merkle.NodeID) (peers []history.Peer) {
 	return peers
 }
 
+// Ask asks the connected members, source first, which of the files the folder has had before. It runs on a worker, and
+// calls done on the loop.
 func (h newcomerHost) Ask(source merkle.NodeID, files []joining.File, done func([]joining.Verdict, error)) {
 	r, peers := h.r, h.membersBut(source)
 	if p := r.peers[source]; p != nil && r.withdrawer.hears(p) {
@@ -114,7 +123,8 @@ func (h newcomerHost) Ask(source merkle.NodeID, files []joining.File, done func(
 	})
 }
 
-// requester returns a peer as its history stream needs it. Any goroutine may call it.
+// requester returns what the history server needs to know of p, including the members to which it may pass p's
+// questions on. Any goroutine may call it.
 func (h newcomerHost) requester(p *peer) history.Requester {
 	asker := h.r.asker(p)
 	asker.Others = func(ctx context.Context) []history.Peer {
@@ -124,7 +134,7 @@ func (h newcomerHost) requester(p *peer) history.Requester {
 	return asker
 }
 
-// judge answers a joining node's Ask. Any goroutine may call it.
+// judge answers a joining node's Ask, from the tree and the audit log. Any goroutine may call it.
 func (h newcomerHost) judge(ctx context.Context, files []joining.File) ([]joining.Verdict, error) {
 	r := h.r
 	search, err := historyHost{r}.SearchAudit()
@@ -145,6 +155,8 @@ func (h newcomerHost) judge(ctx context.Context, files []joining.File) ([]joinin
 	return verdicts, firstscan.Recall(search, files, verdicts, r.rules.Ignored)
 }
 
+// SetAside takes outdated files out of the tree. Those in held need the user's decision, and those in dropped move to
+// the history at once.
 func (h newcomerHost) SetAside(held, dropped []string) {
 	r, why := h.r, hold.New(index.HeldOutdated, time.Now())
 	held = slices.DeleteFunc(held, func(path string) bool { return !h.holdOutdated(path, why) })
@@ -166,9 +178,11 @@ func (h newcomerHost) Adopt(path string, e *merkle.Entry) bool {
 	return same
 }
 
-// holdOutdated turns what this node has at a path into a held change, unless a program has changed it since it was
-// read. A directory is not held: it is left behind, like one that a peer has deleted. That would remove an empty one at
-// once, which a send-only node must not do.
+// holdOutdated turns this node's outdated file at path into a held change, and reports whether it did. It does not if a
+// program has changed the file since it was read.
+//
+// A directory is normally not held, but treated like one that a peer has deleted: it goes when it is empty. A send-only
+// node must not remove anything, so it holds an empty directory.
 func (h newcomerHost) holdOutdated(path string, why hold.Hold) (held bool) {
 	r := h.r
 	c, e := r.at(path).change, r.tree.Get(path)
@@ -185,7 +199,12 @@ func (h newcomerHost) holdOutdated(path string, why hold.Hold) (held bool) {
 		r.withdrawer.withdrawEntry(path)
 	}
 	defer r.resume(path)
-	if c.attrs.Kind == merkle.Dir && (r.o.Mode != Send || h.hasContents(path)) {
+	deleteWhenEmpty := c.attrs.Kind == merkle.Dir
+	if deleteWhenEmpty && r.o.Mode == Send {
+		entries, _ := r.root.ReadDir(path) // a directory that cannot be listed is held
+		deleteWhenEmpty = len(entries) > 0
+	}
+	if deleteWhenEmpty {
 		r.paths.setChange(path, nil)
 		r.applier.deferDeletion(path, c.disk)
 		return false
@@ -193,9 +212,4 @@ func (h newcomerHost) holdOutdated(path string, why hold.Hold) (held bool) {
 	r.catalog.SetRecord(path, nil)
 	r.approvals.holdChange(c, why)
 	return true
-}
-
-func (h newcomerHost) hasContents(dir string) bool {
-	entries, _ := h.r.root.ReadDir(dir) // if that fails, it is held
-	return len(entries) > 0
 }

@@ -11,29 +11,30 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// This file has what the lock service tells a replica, and asks of it.
+// This file connects the lock service to the replica. The service reports lock events and other nodes' locks, and asks
+// for the members and for what a lock's next holder must have seen (replica_barrier.go).
 
-// A LockNote is an event of one of the cluster's locks.
+// A LockNote is an event of one of the folder's locks, such as a grant or a release.
 type LockNote struct {
 	audit.Record
 	Delegated bool          // a node keeps the lock after use, until another asks for it
 	Only      LockEventSink // zero: the audit and listeners get it; if Delegated, only listeners do
-	Since     time.Time     // of what was missed
+	Since     time.Time     // as in control.Event; may be zero
 }
 
-// A LockEventSink is the only place to which a LockNote goes.
+// A LockEventSink restricts where a LockNote goes.
 type LockEventSink int
 
-// The outlets.
+// The values of LockEventSink.
 const (
 	Anywhere LockEventSink = iota
 	ToAudit
 	ToListeners
 )
 
-// NoteLocks writes lock events to the audit, and sends them to listeners. A delegation changes hands with every edit
-// when two nodes work in one place, so only listeners get it; the audit still has the changes made under it, with its
-// token. The loop must not call NoteLocks.
+// NoteLocks writes lock events to the audit log, and sends them to the listeners. Events of delegations go only to the
+// listeners, because a delegation changes hands with every edit when two nodes work in one place. The audit log still
+// has the changes made under it, with its token. The loop must not call NoteLocks.
 func (r *Replica) NoteLocks(notes []LockNote) {
 	if len(notes) == 0 {
 		return
@@ -64,12 +65,13 @@ func (r *Replica) Exists(path string) bool {
 	return err == nil
 }
 
-// MarkLocked makes exactly the files in scopes, which other nodes hold, read-only. The loop must not call it.
+// MarkLocked makes the files in scopes read-only, because other nodes hold their locks. Files that an earlier call
+// covered and this one does not become writable again. The loop must not call it.
 func (r *Replica) MarkLocked(scopes []locking.Scope) {
 	r.loop.Post(func() { r.readOnly.SetLocked(scopes) })
 }
 
-// A readOnlyHost is a replica as package readonly needs it.
+// A readOnlyHost implements readonly.Host.
 type readOnlyHost struct{ r *Replica }
 
 func (h readOnlyHost) MayProtect(path string) bool {
@@ -79,7 +81,7 @@ func (h readOnlyHost) ModeChanged(path string, before safefs.Info) {
 	h.r.applier.noteOwnCtime(path, before)
 }
 
-// ConfigureLocks fills in what the locks need to know of a replica: Leave, BeforeRecall, Members and CatchUp.
+// ConfigureLocks returns c with the callbacks into the replica set: Leave, BeforeRecall, Members and CatchUp.
 func ConfigureLocks(r *Replica, c lockservice.Config) lockservice.Config {
 	c.Leave, c.BeforeRecall = r.left, r.beforeRecall
 	c.Members = func() (ids []locking.NodeID) {
@@ -110,7 +112,8 @@ func (r *Replica) awaitPeer(ctx context.Context, id merkle.NodeID) error {
 	})
 }
 
-// lockForCommand is mountlock.LockForCommand. A node that sends no changes needs no lock.
+// lockForCommand locks paths for a command that changes them: see mountlock.Manager.LockForCommand. A receive-only node
+// sends no changes, so it locks nothing.
 func (r *Replica) lockForCommand(ctx context.Context, paths []string, below bool) (unlock func(), err error) {
 	if r.o.Mode == Receive {
 		paths = nil

@@ -10,7 +10,11 @@ import (
 	"resonate/internal/folder"
 )
 
-// withLost runs f in the loop, with the list brought up to date. That includes what no peer is connected for.
+// A version can be in the tree although no reachable machine has its content. This file has the commands that list
+// these versions, and let the user give them up. backlog_lost.go detects them.
+
+// withLost updates the list of lost versions, and then runs f on the loop. If no peer is connected, all versions that
+// wait for a source are added to the list.
 func (r *Replica) withLost(ctx context.Context, f func() error) error {
 	if err := r.loop.Await(ctx, r.catalog.Scanned); err != nil {
 		return err

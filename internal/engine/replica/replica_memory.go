@@ -7,13 +7,20 @@ import (
 	"time"
 )
 
+// A large sync leaves garbage, large empty tables, and block lists that the index has by now. A daemon is idle most of
+// the time, so this file returns that memory to the operating system when the work is over.
+
 // Much work leaves garbage, large empty tables, and block lists that the index has by now. An idle replica frees them.
 const (
-	muchWork  = 4096 // records loaded, changed, compared or dropped; a quarter of all records if that is more
+	// muchWork is the least value of ledger.worked after which memory is freed. In a large folder, a quarter of the
+	// number of records is needed.
+	muchWork = 4096
+	// restDelay is how long the tree must have been unchanged before that.
 	restDelay = 500 * time.Millisecond
 )
 
-// freeMemory gives memory back, once, when all is done after much work.
+// freeMemory compacts the replica's tables and starts a garbage collection, if much work was done since the last time
+// and the replica is now idle.
 func (r *Replica) freeMemory(now time.Time) {
 	if r.worked < max(muchWork, r.catalog.RecordCount()/4) || r.catalog.DirtyCount() > 0 || r.catalog.Committing() || r.bases.Working() ||
 		r.endsSoon() || r.backlog.busy(changing|announcing) {
@@ -47,7 +54,8 @@ var freeing struct {
 	begun atomic.Int64
 }
 
-// freeOSMemory returns when a collection that began after the call has given memory back.
+// freeOSMemory returns unused memory to the operating system. If another replica's collection has begun since the call,
+// it relies on that one.
 func freeOSMemory() {
 	before := freeing.begun.Load()
 	freeing.Lock()

@@ -18,28 +18,29 @@ type Options struct {
 	Dir       string
 	Mode      Mode
 	Partition Partition
-	Witness   bool             // no user's folder: the node has no files, and Mode is Send
-	Policy    reconcile.Policy // what is done about conflicts
+	Witness   bool             // the node only votes on locks: it has no files, and Mode is Send
+	Policy    reconcile.Policy // how conflicts are resolved
 	Lazy      bool             // fetch a content only when a program reads it
-	Site      string           // changes cross sites through one node of each; "": no site
-	CacheSize int64            // with Lazy: how many bytes of peers' files stay here; 0: any
+	Site      string           // changes travel between sites through one node of each; "": no site
+	CacheSize int64            // with Lazy: how many bytes of downloaded files to keep; 0: no limit
 	KeepOwner bool             // keep owner and group, setuid and setgid bits, and capabilities; needs root
 	Modes     folder.LocalModes
 	Fresh     bool // forget the sync state, but delete no files
 	OnePass   bool // the node was started for one pass, and ends with it: see WatchFolder
-	// JoinsOnContact makes a newcomer yield to the first peer that knows other members, as if YieldTo had been called.
+	// JoinsOnContact makes a newcomer join the folder of the first peer that knows other members, as if YieldTo had
+	// been called.
 	JoinsOnContact bool
 	LargeMove      func() // if not nil, it is called before a move that takes much memory; it must not block
 	Version        string
 	Burst          reconcile.Burst
-	HistoryAge     time.Duration // how long displaced files are kept; 0: for ever
-	HistorySize    int64         // how many bytes of them; 0: any
-	DiskReserve    int64         // how many bytes of the disk they leave free; 0: they may fill it
+	HistoryAge     time.Duration // how long the history keeps replaced and deleted files; 0: for ever
+	HistorySize    int64         // how many bytes the history may take; 0: no limit
+	DiskReserve    int64         // how many bytes of the disk the history leaves free
 	// ScanInterval is the time between scans of the whole folder for changes that raise no event. 0 is
 	// DefaultScanInterval, and a negative value turns these scans off.
 	ScanInterval time.Duration
 	StateHome    string // $XDG_STATE_HOME
-	// $XDG_CONFIG_HOME, or "": resonate's files there are not synced
+	// ConfigHome is $XDG_CONFIG_HOME, or "". resonate's own files there are never synced.
 	ConfigHome string
 	RuntimeDir string                                       // $XDG_RUNTIME_DIR, or ""
 	Network    func() (listen string, peers []control.Peer) // for the status; nil: none
@@ -47,14 +48,14 @@ type Options struct {
 	Store func() *control.Store
 	// Met, if not nil, runs on its own goroutine for each accepted session. It must return when ctx ends.
 	Met func(ctx context.Context, link Link)
-	// Metered, if not nil, reports whether large downloads over a link are to wait. It is called concurrently. When
-	// that has ended, call RetryDownloads.
+	// Metered, if not nil, reports whether large downloads over a link are to wait. It is called concurrently. Call
+	// RetryDownloads when a link is no longer metered.
 	Metered func(Link) bool
 	// Resumed, if not nil, is called when a pause has ended. It must not block.
 	Resumed func()
-	// Reverted, if not nil, is called when held changes are being undone, which may need contents. It must not block.
+	// Reverted, if not nil, is called after a user's revert, which may need to fetch contents. It must not block.
 	Reverted func()
-	// Restoring, if set, is called before a restore asks the peers. That calls end when it is over.
+	// Restoring, if not nil, is called before a restore asks the peers. The restore calls end when it has finished.
 	Restoring func(ctx context.Context) (end func())
 	// MembersChanged, if not nil, is called by the loop when the set of members has changed. It must not block.
 	MembersChanged func()
@@ -62,7 +63,7 @@ type Options struct {
 	Fault          func(safefs.Label) error // for tests: fails a file operation, or ends the process at it
 	BootID         string                   // for tests: "" is the kernel's
 	NoShortcuts    bool                     // for tests: handle each path by itself
-	EndTime        time.Duration            // how long the end waits for a slow disk: 0 is endTime
+	EndTime        time.Duration            // how long Run waits for the last commit; 0: endTime
 
 	guest bool // the members have admitted this node as a guest, and Mode is Receive
 }
@@ -124,8 +125,8 @@ func (p *Partition) UnmarshalText(text []byte) error {
 
 // The values of Partition.
 const (
-	Writable Partition = iota // they are published, and reconciled with other nodes' changes later
-	ReadOnly                  // they wait
+	Writable Partition = iota // local changes are published, and reconciled with other nodes' changes later
+	ReadOnly                  // local changes wait until locks are available
 )
 
 var partitions = []string{"writable", "readonly"}

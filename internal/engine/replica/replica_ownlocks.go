@@ -8,8 +8,8 @@ import (
 	"resonate/locking"
 )
 
-// This file takes the explicit locks of this node's users. scan_locks.go reports the renames that a lock has to follow,
-// and backlog_documents.go lets the holder's versions win over those made without the lock.
+// This file tells the replica of the explicit locks that this node's users hold. scan_locks.go reports the renames that
+// such a lock has to follow, and backlog_documents.go lets the holder's versions win over those made without the lock.
 
 // An OwnLock is an explicit lock that a user of this node holds on a path or a directory.
 type OwnLock = doclocks.Lock
@@ -28,11 +28,11 @@ func (r *Replica) SetOwnLock(id locking.RequestID, l OwnLock) {
 	r.loop.TryPost(func() {}) // if the loop is busy, it has another turn anyway
 }
 
-// OnRename makes the loop call renamed when it finds that a path at or above an OwnLock has another name. The rename
-// waits while such a lock has Waits set. Call it before Run.
+// OnRename makes the loop call renamed when it finds that a path at or above an OwnLock was renamed. The rename is not
+// published while that lock has Waits set. Call it before Run.
 func (r *Replica) OnRename(renamed func(from, to string)) { r.scanner.renamedHere = renamed }
 
-// ErrReliedOn is the error of EndCheckOut while a program's lock needs the check-out.
+// ErrReliedOn is what EndCheckOut returns while a program's lock in the mount depends on the explicit lock.
 var ErrReliedOn = mountlock.ErrReliedOn
 
 // EndCheckOut prepares the release of a lock on s: see mountlock.Manager.EndCheckOut.

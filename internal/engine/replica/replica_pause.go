@@ -9,6 +9,9 @@ import (
 	"resonate/internal/engine/state/loop"
 )
 
+// This file has the commands that pause and resume syncing. A pause closes the sessions with all peers, and refuses new
+// ones until it ends.
+
 // Pause implements control.Daemon.
 func (r *Replica) Pause(ctx context.Context, length time.Duration) (out control.Paused, err error) {
 	if length < 0 {

@@ -8,7 +8,11 @@ import (
 	"resonate/merkle"
 )
 
-// recoverFrom processes the intents that the last run has left: see package recovery.
+// A run that was killed may have changed files without committing that to the index. It logged an intent before each
+// such change. Package recovery compares those intents with the disk at the next start, and this file applies its
+// findings to the tree and the records.
+
+// recoverFrom finishes or discards the changes whose intents the last run has left.
 func (r *Replica) recoverFrom(intents []index.Intent) error {
 	return recovery.Run(recovery.Config{
 		Unclean: r.unclean, Deletion: triage.Fingerprint(nil), Folder: r.folder, History: r.history, Catalog: r.catalog, Journal: r.audit,
@@ -16,7 +20,7 @@ func (r *Replica) recoverFrom(intents []index.Intent) error {
 	}, intents)
 }
 
-// A recoveryHost is a replica as package recovery needs it.
+// A recoveryHost implements recovery.Host and recovery.Records.
 type recoveryHost struct{ r *Replica }
 
 func (h recoveryHost) SetDisk(path string, d index.Disk, b merkle.BlockList) { h.r.setDisk(path, d, b) }
@@ -37,6 +41,8 @@ func (h recoveryHost) InWritable(path string, f func() error) error {
 	return h.r.placer.InWritable(path, f)
 }
 
+// Moved repeats in the tree a move that the last run made on the disk. note is the entry of its move note, or nil if
+// the intent has none.
 func (h recoveryHost) Moved(from, to string, by reconcile.Author, note *merkle.Entry) {
 	r, op := h.r, &treeOp{from: from, to: to, by: by}
 	if note != nil {
@@ -77,6 +83,8 @@ func (h recoveryHost) Published(path string, e *merkle.Entry) {
 	h.r.setSyncedSilently(path, e)
 }
 
+// ResumeBatch queues the rest of a batch that was applied in part. It returns the temporary files that the queued
+// versions still need.
 func (h recoveryHost) ResumeBatch(intents []index.Intent) map[string]bool {
 	h.r.receiver.resumeBatch(intents)
 	temps := make(map[string]bool)

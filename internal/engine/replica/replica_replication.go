@@ -8,7 +8,10 @@ import (
 	"resonate/merkle"
 )
 
-// A replicationHost is a replica as package replication needs it.
+// Package replication tracks which machines store each version, and tells the peers what this node lacks. This file
+// answers its questions about this node.
+
+// A replicationHost implements replication.Host.
 type replicationHost struct{ r *Replica }
 
 func (h replicationHost) Replaced(path string, e *merkle.Entry) bool {

@@ -8,8 +8,12 @@ import (
 	"resonate/locking"
 )
 
-// HoldUndoable is HoldBatch for a command that can be undone. It returns when a copy of all in s is on the disk. If a
-// path prevents that, the error names it.
+// A command that runs under a lock with -rollback is undone if it fails. Package rollback copies the lock's scope
+// first, and puts the files back. This file has the replica's entry points. The command's changes are collected as in
+// replica_batch.go, so no peer sees them before it has succeeded.
+
+// HoldUndoable is HoldBatch for a command that can be undone. It returns when everything in s is copied. If a path
+// cannot be copied, the error names it.
 func (r *Replica) HoldUndoable(ctx context.Context, id locking.RequestID, s locking.Scope) error {
 	if r.o.Lazy {
 		return errors.New("rollback is unavailable on a node that runs with -lazy")
@@ -42,7 +46,7 @@ func (r *Replica) UndoBatch(ctx context.Context, id locking.RequestID) error {
 	return r.rollback.Undo(ctx, id)
 }
 
-// A rollbackHost is a replica as package rollback needs it.
+// A rollbackHost implements rollback.Host.
 type rollbackHost struct{ r *Replica }
 
 func (h rollbackHost) Ignores(path string) bool       { return h.r.ignores(path, false) }
@@ -64,7 +68,8 @@ func (h rollbackHost) Resume(s locking.Scope) {
 	}
 }
 
-// Rescan also scans each path again at which a change was found earlier, because the undo may have removed it.
+// Rescan finds the state of s after an undo. It drops the changes that were found there earlier and scans their paths
+// again, because the undo may have reversed them.
 func (h rollbackHost) Rescan(s locking.Scope) error {
 	r, covers := h.r, inScopes(s)
 	for range 2 {
@@ -85,7 +90,7 @@ func (h rollbackHost) Rescan(s locking.Scope) error {
 	if err := r.await(r.ctx, covers, stageRead); err != nil {
 		return err
 	}
-	// A directory that the undo has made again stands for the old one.
+	// A directory that the undo has created again counts as the old one, and not as a new directory.
 	return r.loop.Do(r.ctx, func() { r.scanner.laterDirs = slices.DeleteFunc(r.scanner.laterDirs, covers) })
 }
 

@@ -17,6 +17,9 @@ import (
 	"resonate/merkle"
 )
 
+// A user can select which directories this machine stores. Package selection downloads and frees them. This file has
+// the commands, and does that package's work in the replica.
+
 var _ control.Selector = (*Replica)(nil)
 
 // Selection implements control.Selector.
@@ -34,7 +37,7 @@ const selectTimeout = 2 * time.Second
 
 // Select implements control.Selector.
 func (r *Replica) Select(ctx context.Context, change control.SelectionChange) error {
-	// A deletion in a directory that is being freed would be held.
+	// Publish the user's last changes first. Once a directory is unselected, a deletion in it would need approval.
 	soon, cancel := context.WithTimeout(ctx, selectTimeout)
 	defer cancel()
 	_ = r.await(soon, folder.Below(change.Remove...), stagePublished)
@@ -48,7 +51,7 @@ func (r *Replica) newSelection() *selection.Manager {
 	})
 }
 
-// A selectionHost is a replica as package selection needs it.
+// A selectionHost implements selection.Host.
 type selectionHost struct{ r *Replica }
 
 func (h selectionHost) RulesChanged(dir string) { h.r.scanner.rulesChanged(dir) }
@@ -75,7 +78,7 @@ func (h selectionHost) Removed(path string) {
 	h.r.rules.Forget(path)
 }
 
-// moveLockTime is how long LockMove waits.
+// moveLockTime is how long LockMove waits for the locks.
 const moveLockTime = 10 * time.Second
 
 func (h selectionHost) LockMove(ctx context.Context, from, to string) (release func(), err error) {
@@ -86,12 +89,14 @@ func (h selectionHost) LockMove(ctx context.Context, from, to string) (release f
 	return func() { r.loop.Post(func() { r.mountLocks.Drop(hold) }) }, err
 }
 
+// MoveUnstored publishes the move of a directory that is not on this disk, and reports whether it could.
 func (h selectionHost) MoveUnstored(from, to string) bool {
 	r := h.r
 	return r.o.Mode == Both && !r.paths.any(inbound, folder.Below(from, to)) && r.publisher.publishMove(from, to) && !r.tree.Get(from).Live()
 }
 
-// DeleteUnstored records the directory as being here, so that its absence is an ordinary deletion.
+// DeleteUnstored deletes a directory that is not on this disk. It records the directory as being here, so that the
+// scanner finds its absence as an ordinary deletion.
 func (h selectionHost) DeleteUnstored(dir string) {
 	h.r.setDisk(dir, index.Disk{Kind: merkle.Dir, Mode: h.r.tree.Get(dir).Mode}, nil)
 	h.r.markForScan(dir)

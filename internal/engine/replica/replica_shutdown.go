@@ -5,14 +5,19 @@ import (
 	"time"
 )
 
-// endTime bounds how long the end of Run may take. With a node's last upload, a stop takes under four seconds.
+// This file stops a replica. A stop must be quick even if the disk is slow, so the last commit has a timeout. That is
+// safe, because the next run recovers from the intents. The folder stays locked until the commit has really ended.
+
+// endTime is how long Run waits for the last commit. Together with a node's last upload, a stop takes under four
+// seconds.
 const endTime = 1400 * time.Millisecond
 
-// carriedEndTime is endTime for a carried folder. Another machine would take its unsaved state for a loss of power.
+// carriedEndTime replaces endTime for a folder on a disk that is carried between machines. The next machine would take
+// unsaved state for a loss of power.
 const carriedEndTime = time.Minute
 
-// end waits for all goroutines and commits what is left. It does not wait long for a slow disk: the next run learns
-// from the intents what this one would have written.
+// end waits for all goroutines, and commits the remaining state. After a timeout it returns nil, and leaves that work
+// running in the background.
 func (r *Replica) end(clean bool) error {
 	r.sessions.CloseAll()
 	r.backlog.transfers.Close()
@@ -47,7 +52,7 @@ func (r *Replica) end(clean bool) error {
 
 // Close releases the folder. Run does that itself, so use it only if Run is never called.
 func (r *Replica) Close() {
-	if !r.abandoned { // else it is still in use: end releases it when the disk has done its work
+	if !r.abandoned { // otherwise end releases the folder when the last commit has ended
 		r.releaseFolder()
 	}
 }

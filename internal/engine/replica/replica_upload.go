@@ -17,12 +17,17 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// A script can change several files atomically, under the locks of all their paths. If each file is as the script
-// expects, the loop replaces all of them in one turn, and otherwise none. It first logs the intents of a batch, so a
-// node that is killed half-way finishes the work at its next start. If something interferes, such as a user's write,
-// the loop undoes its changes. The peers receive them as one batch (receive_batch.go).
+// This file puts a script's files in place (see replica_files.go). A script can change several files atomically, under
+// the locks of all their paths. If each file is as the script expects, the loop replaces all of them in one turn, and
+// otherwise none:
+//
+//  1. It checks every path, and logs the intents of the whole batch. A node that is killed after that finishes the
+//     batch at its next start.
+//  2. It swaps the files in one by one, and keeps the old ones. If something interferes, such as a user's write, it
+//     swaps them back and voids the intents.
+//  3. It publishes the versions, which the peers receive as one batch (receive_batch.go).
 
-// A scriptPart is one attempt to put a script's change in place.
+// A scriptPart is one file of a script's request, during one attempt to put it in place.
 type scriptPart struct {
 	*fileapi.Change
 	r  *Replica
@@ -30,7 +35,7 @@ type scriptPart struct {
 
 	content   placer.Content
 	was       index.Disk       // the file that it replaces
-	displaced placer.Displaced // that file, until all parts are in place
+	displaced placer.Displaced // where the replaced file is kept until all parts are in place
 }
 
 // Apply implements fileapi.Writer.
@@ -87,7 +92,8 @@ func (c *scriptPart) prepare() error {
 	return err
 }
 
-// putParts puts all changes in place, or none. If none, it voids their intents.
+// putParts puts all changes in place. If one fails, it undoes the earlier ones and voids the intents. If that fails
+// too, queueRemainingParts completes the batch later.
 func (r *Replica) putParts(work []*scriptPart, by reconcile.Author) error {
 	if len(work) == 0 {
 		return nil
@@ -108,8 +114,8 @@ func (r *Replica) putParts(work []*scriptPart, by reconcile.Author) error {
 			continue
 		}
 		for _, done := range work[:n] {
-			if back := done.undo(); back != nil {
-				return r.putRest(work, errors.Join(err, back))
+			if undoErr := done.undo(); undoErr != nil {
+				return r.queueRemainingParts(work, errors.Join(err, undoErr))
 			}
 		}
 		return errors.Join(err, r.placer.Intend(void), r.flusher.Now())
@@ -134,11 +140,12 @@ func (c *scriptPart) put(flush flushFunc) error {
 	return nil
 }
 
-// putRest handles changes that could be neither completed nor undone. It queues the missing ones, so that all arrive.
-func (r *Replica) putRest(work []*scriptPart, cause error) error {
+// queueRemainingParts handles a batch that could be neither completed nor undone. It publishes the changes that are in
+// place, and queues the others as incoming versions, so that they are retried until all are applied.
+func (r *Replica) queueRemainingParts(work []*scriptPart, cause error) error {
 	for _, c := range work {
-		now, err := r.root.Lstat(c.Path)
-		if c.File == nil && folder.Absent(err) || c.File != nil && err == nil && now.Inode == r.folder.AfterMove(c.File.Disk, now).Inode {
+		info, err := r.root.Lstat(c.Path)
+		if c.File == nil && folder.Absent(err) || c.File != nil && err == nil && info.Inode == r.folder.AfterMove(c.File.Disk, info).Inode {
 			c.publish()
 			continue
 		}
@@ -156,9 +163,9 @@ func (r *Replica) putRest(work []*scriptPart, cause error) error {
 func (c *scriptPart) undo() error {
 	r := c.r
 	defer r.markForScan(c.Path)
-	now, err := r.root.Lstat(c.Path)
-	inPlace := err == nil && r.folder.SameMoved(c.was, folder.DiskOf(now)).Or(c.displaced.Temp == "")
-	if inPlace { // it has the same content, and got another time
+	info, err := r.root.Lstat(c.Path)
+	inPlace := err == nil && r.folder.SameMoved(c.was, folder.DiskOf(info)).Or(c.displaced.Temp == "")
+	if inPlace { // the content was the same, so the put has only changed the mtime
 		return r.root.SetMTime("put.back", c.Path, c.was.MTime)
 	}
 	kept := c.displaced.Temp
@@ -193,7 +200,8 @@ func (c *scriptPart) publish() {
 	r.resume(path)
 }
 
-// failed turns err into a LaterError if the obstacle goes away by itself.
+// failed converts the error of a put for the script. An obstacle that goes away by itself becomes a fileapi.LaterError,
+// so that the put is retried.
 func (c *scriptPart) failed(err error) error {
 	r := c.r
 	var wait obstacle

@@ -11,7 +11,9 @@ import (
 	"resonate/merkle"
 )
 
-// This file connects package wipeguard to the replica.
+// When a user removes the whole folder, or moves it to another disk, its files are deleted one by one. Some of those
+// deletions are published before the marker is gone and the replica stops. This file then asks the peers to restore the
+// files, and restores them when a peer asks. Package wipeguard has the rules.
 
 func (r *Replica) initWipeGuard() {
 	r.deletions = wipeguard.NewRun(r.folder, r.loop)
@@ -27,7 +29,8 @@ func (r *Replica) initWipeGuard() {
 	}
 }
 
-// withdrawDeletions takes back the deletions that were a part of the folder's removal, if that has ended the loop.
+// withdrawDeletions runs after the loop has ended. If the folder was removed, it asks the connected peers to undo the
+// deletions that were part of the removal, and prepares the same for a store.
 func (r *Replica) withdrawDeletions() {
 	paths := r.deletions.OfRemoval()
 	if len(paths) == 0 {
@@ -45,10 +48,10 @@ func (r *Replica) withdrawDeletions() {
 	wipeguard.Withdraw(r.sessions, paths)
 }
 
-// A Withdrawal has the versions that take back those deletions in a store.
+// A Withdrawal has the versions that undo, in a store, the deletions that were part of the folder's removal.
 type Withdrawal = wipeguard.Withdrawal
 
-// Withdrawal returns those versions when the replica has stopped, or nil if there are none.
+// Withdrawal returns the Withdrawal of a replica that has stopped because its folder was removed, and otherwise nil.
 func (r *Replica) Withdrawal(ctx context.Context) *Withdrawal {
 	if !errors.Is(context.Cause(r.ctx), ErrStopped) {
 		return nil
@@ -61,8 +64,8 @@ func (r *Replica) Withdrawal(ctx context.Context) *Withdrawal {
 	}
 }
 
-// An undoHost is a historyHost for a restore that no user waits for. A user, or another peer that restores, may be
-// faster. So it skips the paths for which mayPut is false, which it calls on the loop.
+// An undoHost is a historyHost for a restore that runs in the background. A user, or another peer that restores the
+// same files, may write a path first. So it skips the paths for which mayPut is false, which it calls on the loop.
 type undoHost struct {
 	historyHost
 	mayPut func(path string) bool
