@@ -100,8 +100,7 @@ func (s *backupScene) asks(want ...string) {
 
 const replaceFolder = `rm -rf "$dir"; cp -a "$saved/folder" "$dir"`
 
-// What the user does in a restored folder is sent, unless it would replace newer work.
-func TestWorkInARestoredFolder(t *testing.T) {
+func TestWorkInARestoredFolderIsSentUnlessItReplacesNewerWork(t *testing.T) {
 	t.Parallel()
 	s := newBackupScene(t)
 	s.shell(replaceFolder + `; cd "$dir"; printf edited >same; printf mine >mine; printf "last week, edited" >report; rm d/same`)

@@ -53,7 +53,7 @@ func (n *node) aged(paths ...string) {
 	}
 }
 
-func TestHeldIsNotReadAgain(t *testing.T) {
+func TestUnchangedHeldFileIsNotReadAgain(t *testing.T) {
 	t.Parallel()
 	n := newNode(t, "n", tree{"new": "new"})
 	n.aged("new")
@@ -72,9 +72,9 @@ func TestHeldIsNotReadAgain(t *testing.T) {
 	})
 }
 
-// TestHeldDirectoryIsLookedThroughOnce: what is held is no change to be let out, so that its directory, asked about for
-// each file that has gone with it, seemed not to have been looked through.
-func TestHeldDirectoryIsLookedThroughOnce(t *testing.T) {
+// Each file that is deleted with a directory asks whether that directory was listed. A held deletion must count as
+// listed.
+func TestHeldDirectoryIsListedOnce(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", tree{"d/1": "1", "d/2": "2", "d/3": "3"})
 	holds(t, tree{"d/1": "1", "d/2": "2", "d/3": "3"}, n)
@@ -99,7 +99,7 @@ func TestHeldDirectoryIsLookedThroughOnce(t *testing.T) {
 	})
 }
 
-func TestUnfitAndHeldIsNoWork(t *testing.T) {
+func TestHeldFileWithOtherMetadataLeavesNoWork(t *testing.T) {
 	t.Parallel()
 	n := startReceiver(t, "n", tree{"f": "f"})
 	n.wantLocals("f")

@@ -12,7 +12,7 @@ import (
 	"resonate/internal/test/safety"
 )
 
-func TestReceiverHoldsWhatIsDoneHere(t *testing.T) {
+func TestReceiveOnlyNodeHoldsLocalChanges(t *testing.T) {
 	t.Parallel()
 	base := tree{"edited": "e", "deleted": "d", "moved": "m", "mode": "o", "dir/x": "x", "dir/y": "y", "link": "-> edited"}
 	a, b := startNode(t, "a", base), startReceiver(t, "b", nil)

@@ -13,7 +13,7 @@ import (
 
 var wholeFolder = []locking.Scope{{Kind: locking.Tree}}
 
-func TestAwaitPublishedBeforeRun(t *testing.T) {
+func TestAwaitPublishedBeforeRunWaitsForTheFirstScan(t *testing.T) {
 	t.Parallel()
 	n, done := newNode(t, "n", tree{"f": "f"}), make(chan error, 1)
 	n.tune = func(r *Replica) {
@@ -75,7 +75,7 @@ func TestIndexDoesNotClearTheProblemOfTheHistory(t *testing.T) {
 }
 
 // The watcher is ready for a waiter and for the first scan at the same moment, and either may come first.
-func TestWaitAheadOfTheFirstScanNeedsNoSecond(t *testing.T) {
+func TestWaitBeforeTheFirstScanNeedsNoSecondScan(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", tree{"f": "f"})
 	if err := n.wait("", maxWait); err != nil {

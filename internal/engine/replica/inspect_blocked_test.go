@@ -18,7 +18,7 @@ func (n *node) isBlocked(cause string) {
 		s := n.status()
 		return s.State == "waiting" && strings.Contains(s.Blocked, cause) && !s.Peers[0].InSync
 	})
-	n.waitsInVain("", cause)
+	n.wantWaitTimeout("", cause)
 }
 
 // isFree waits until status says "in sync", and wait returns.
@@ -32,12 +32,12 @@ func (n *node) isFree() {
 
 var tooManyRules = strings.Repeat("# comment\n", ignore.MaxSize/10+1)
 
-func TestRuleFileTooLongBlocks(t *testing.T) {
+func TestOversizedRuleFileBlocksTheSync(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"d/" + ignore.Name: tooManyRules, "d/f": "f", "g": "g"}), startNode(t, "b", nil)
 	connect(a, b)
 	a.isBlocked("longer than 1 MiB")
-	a.waitsInVain("d/f", "longer than 1 MiB")
+	a.wantWaitTimeout("d/f", "longer than 1 MiB")
 	if err := a.wait("g", maxWait); err != nil {
 		t.Errorf("wait for a path that the rule file is not about: %v", err)
 	}
@@ -48,7 +48,7 @@ func TestRuleFileTooLongBlocks(t *testing.T) {
 }
 
 // The node that cannot read its rules does not acknowledge what it leaves out, so the sender is not in sync either.
-func TestRuleFileOpenAtThePeerBlocksBoth(t *testing.T) {
+func TestUnreadableRuleFileAtThePeerBlocksBothNodes(t *testing.T) {
 	level.Slow(t)
 	t.Parallel()
 	base := tree{ignore.Name: "*.o\n"}
@@ -67,7 +67,7 @@ func TestRuleFileOpenAtThePeerBlocksBoth(t *testing.T) {
 	}
 	a.write("f", "f")
 	b.isBlocked("open for writing")
-	a.waitsInVain("", "is not up to date yet")
+	a.wantWaitTimeout("", "is not up to date yet")
 	f.Close()
 	holds(t, tree{ignore.Name: "*.o\n", "f": "f"}, a, b)
 	a.isFree()
@@ -86,7 +86,7 @@ func TestBlockEndsWithItsDirectory(t *testing.T) {
 	b.isFree()
 }
 
-func TestVersionThatCannotComeInBlocks(t *testing.T) {
+func TestVersionThatCannotBeAppliedBlocksTheSync(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", nil), startNode(t, "b", nil)
 	var repaired atomic.Bool
@@ -105,7 +105,7 @@ func TestVersionThatCannotComeInBlocks(t *testing.T) {
 }
 
 // The lost+found of a file system blocks nothing, and a wait for a file that was never readable ends at once.
-func TestUnreadableThatDoesNotBlock(t *testing.T) {
+func TestLostAndFoundAndNeverReadableFilesBlockNoWait(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "a", nil)
 	settled(t, a)

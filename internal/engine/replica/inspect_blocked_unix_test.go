@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-func TestUnreadableBlocksAndPipeDoesNot(t *testing.T) {
+func TestUnreadablePathBlocksTheSyncButAPipeDoesNot(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"d/": ""}), startNode(t, "b", nil)
 	connect(a, b)

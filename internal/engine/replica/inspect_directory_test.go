@@ -124,8 +124,8 @@ func TestDirectoryShowsWhatIsNotDownloaded(t *testing.T) {
 	part.showsStates("", states{"": "elsewhere, partly", "d": "elsewhere, partly", "h": "synced"})
 }
 
-// TestDirectoryTakesSeveralTurns changes the last of more files than one turn of the loop examines.
-func TestDirectoryTakesSeveralTurns(t *testing.T) {
+// The directory has more files than one turn of the loop examines, and the last one is changed.
+func TestLargeDirectoryIsListedOverSeveralTurns(t *testing.T) {
 	level.Slow(t)
 	t.Parallel()
 	const many = 5000

@@ -9,8 +9,8 @@ import (
 	"resonate/internal/test/level"
 )
 
-// TestProgressOfOneFile stops the transfer of a long file in its midst, and asks both sides how far it is.
-func TestProgressOfOneFile(t *testing.T) {
+// The transfer of a large file is stopped halfway.
+func TestBothSidesReportTheProgressOfOneFile(t *testing.T) {
 	level.Slow(t)
 	t.Parallel()
 	const size = progress.LongBytes + 4<<20
@@ -63,9 +63,8 @@ func TestProgressOfOneFile(t *testing.T) {
 	}
 }
 
-// TestProgressOfManyFiles stops a transfer of many small files and a larger one. Both sides count all, and no
-// directory.
-func TestProgressOfManyFiles(t *testing.T) {
+// A transfer of many small files and a larger one is stopped halfway, and both sides are asked.
+func TestProgressCountsAllFilesAndNoDirectories(t *testing.T) {
 	t.Parallel()
 	const files = 1003
 	all := tree{"large": noise(18, 4<<20)}

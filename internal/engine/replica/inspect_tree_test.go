@@ -63,7 +63,7 @@ func (n *node) wantWhy(p, state, cause string, known bool) control.Why {
 	return w
 }
 
-func TestWhyOfSyncedFiles(t *testing.T) {
+func TestWhyDescribesSyncedFiles(t *testing.T) {
 	a, b := startNode(t, "a", tree{"d/f": "one", "l": "-> d"}.storable()), startNode(t, "b", nil)
 	w := connect(a, b)
 	holds(t, tree{"d/f": "one", "l": "-> d"}.storable(), a, b)
@@ -115,8 +115,8 @@ func TestWhyOfSyncedFiles(t *testing.T) {
 	}
 }
 
-// TestWhyOfWhatIsOnItsWay has a version wait for its content, and then for the peer that has it.
-func TestWhyOfWhatIsOnItsWay(t *testing.T) {
+// A version waits for its content, and then for the peer that has it.
+func TestWhyNamesWhatAnIncomingVersionWaitsFor(t *testing.T) {
 	level.E2E(t)
 	a := startNode(t, "a", tree{"f": "old"})
 	settled(t, a)
@@ -135,7 +135,7 @@ func TestWhyOfWhatIsOnItsWay(t *testing.T) {
 	}
 }
 
-func TestWhyOfWhatIsHeld(t *testing.T) {
+func TestWhyExplainsHeldChanges(t *testing.T) {
 	a := startNode(t, "a", files(300, "x").below("all"))
 	settled(t, a)
 	a.moveOut("all")

@@ -11,7 +11,7 @@ import (
 	"resonate/internal/folder"
 )
 
-func TestTree(t *testing.T) {
+func TestTreeListsTheSameEntriesWithAnyPageSize(t *testing.T) {
 	base := tree{"d/e/f": "x", "d/g": "yy", "d.txt": "", "l": "-> d", "gone": "z"}
 	a, away := startNode(t, "a", base), startNode(t, "b", nil)
 	w := connect(a, away)
@@ -58,7 +58,7 @@ func TestTree(t *testing.T) {
 	}
 }
 
-func TestWhyOfWhatIsNotSynced(t *testing.T) {
+func TestWhyExplainsPathsThatAreNotSynced(t *testing.T) {
 	a := startNode(t, "a", tree{"f": "x", "d/g": "y", "l": "-> d"})
 	if err := mkfifo(a.path("pipe")); err != nil {
 		t.Fatal(err)

@@ -18,8 +18,9 @@ func (n *node) wait(path string, timeout time.Duration) error {
 	return n.replica().Wait(ctx, path)
 }
 
-// waitsInVain has a wait time out, and name a cause: maybe not the first one, if the node was busy with something else.
-func (n *node) waitsInVain(path, cause string) {
+// wantWaitTimeout fails the test unless a wait times out and names cause. The first waits may name other causes while
+// the node is busy.
+func (n *node) wantWaitTimeout(path, cause string) {
 	n.t.Helper()
 	eventually(n.t, "a wait for "+strconv.Quote(path)+" tells its cause, "+cause, func() string {
 		if err := n.wait(path, 500*time.Millisecond); !errors.Is(err, control.ErrTimeout) || !strings.Contains(err.Error(), cause) {
@@ -29,7 +30,7 @@ func (n *node) waitsInVain(path, cause string) {
 	})
 }
 
-func TestWaitAlone(t *testing.T) {
+func TestWaitSucceedsWithoutPeersUntilTheNodeStops(t *testing.T) {
 	t.Parallel()
 	n := newNode(t, "n", tree{"f": "f"})
 	n.start()

@@ -37,7 +37,7 @@ func slowPeer(n *node) *liar {
 	return l
 }
 
-// TestOrderHoldsThroughAThirdNode has a node forward a small file while it still fetches an earlier, larger one.
+// A node forwards a small file while it is still fetching an earlier, larger one.
 func TestOrderHoldsThroughAThirdNode(t *testing.T) {
 	t.Parallel()
 	between, reader := startNode(t, "between", nil), startNode(t, "reader", nil)
@@ -66,7 +66,7 @@ func TestOrderHoldsThroughAThirdNode(t *testing.T) {
 	}
 }
 
-// TestNoticesPrecedeALaterChange has a node publish a small file while it reads a large one, and many at once.
+// A node publishes a small file while it is reading a large one, and then many files at once.
 func TestNoticesPrecedeALaterChange(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", nil)
@@ -108,7 +108,7 @@ func TestNoticesPrecedeALaterChange(t *testing.T) {
 	}
 }
 
-// A peer that holds the lock of a directory would wait for ever for what is noticed in it.
+// A peer that holds the directory's lock would wait for ever for the noticed files in it.
 func TestNoNoticesBelowADirectoryThatWaits(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", nil)
@@ -127,9 +127,8 @@ func TestNoNoticesBelowADirectoryThatWaits(t *testing.T) {
 	})
 }
 
-// TestSaveAfterReadingAnOldVersion has a program read a file whose newer version nobody can supply, and save it after
-// that version has arrived.
-func TestSaveAfterReadingAnOldVersion(t *testing.T) {
+// A program reads a file whose newer version no peer can supply, and saves it after that version has arrived.
+func TestSaveAfterReadingAnOldVersionIsAConflict(t *testing.T) {
 	t.Parallel()
 	for _, readsAgain := range []bool{false, true} {
 		t.Run(fmt.Sprint("reads again: ", readsAgain), func(t *testing.T) {
@@ -166,7 +165,7 @@ func TestSaveAfterReadingAnOldVersion(t *testing.T) {
 	}
 }
 
-// TestChangesMadeApartAreExpectedTogether has a node find a change at the top of the tree, and an earlier one below.
+// A node finds a change at the top of the tree, and an earlier one below.
 func TestChangesMadeApartAreExpectedTogether(t *testing.T) {
 	t.Parallel()
 	const deep = "a/b/c/d/e/f/result"

@@ -31,8 +31,8 @@ func (n *node) here() int {
 	return len(list)
 }
 
-// TestOldestGoFirst has a lazy node read more than it has room for.
-func TestOldestGoFirst(t *testing.T) {
+// A lazy node reads more than fits its cache.
+func TestOldestFilesAreEvictedFirst(t *testing.T) {
 	t.Parallel()
 	all := filesOf(20)
 	a, b := startNode(t, "a", all), newNode(t, "b", nil)
@@ -60,7 +60,7 @@ func TestOldestGoFirst(t *testing.T) {
 	holds(t, all, a, b)
 }
 
-// TestEditDuringAnEvictionSurvives edits a file just before it is moved away, and prevents its way back.
+// A file is edited just before the eviction renames it, and renaming it back fails.
 func TestEditDuringAnEvictionSurvives(t *testing.T) {
 	t.Parallel()
 	for _, killed := range []bool{false, true} {

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// TestEditDuringAnEvictionInAReadOnlyDirectory wants the file back in its directory, and the edit at the peer.
-func TestEditDuringAnEvictionInAReadOnlyDirectory(t *testing.T) {
+// The file must return to its directory, and the edit must reach the peer.
+func TestEditDuringAnEvictionSurvivesInAReadOnlyDirectory(t *testing.T) {
 	if os.Getuid() == 0 {
 		runAsNobody(t)
 		return

@@ -38,7 +38,7 @@ func stallingPair(t *testing.T, tr tree) (a, b *node, still *atomic.Bool, releas
 	return a, b, still, release
 }
 
-// TestEditDoesNotWaitForADownload appends to a file that a lazy node reads while it is downloaded.
+// A peer appends to a file that a lazy node is reading during its download.
 func TestEditDoesNotWaitForADownload(t *testing.T) {
 	t.Parallel()
 	long := noise(1, 8<<20)
@@ -55,7 +55,7 @@ func TestEditDoesNotWaitForADownload(t *testing.T) {
 	settled(t, a, b)
 }
 
-// TestWantedRangesComeFirst reads the end of a long file, and some of its middle, while nothing else of it comes.
+// A program reads the end and some of the middle of a large file, while the rest of the download is stalled.
 func TestWantedRangesComeFirst(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()

@@ -12,7 +12,7 @@ func (n *node) read(path string) {
 	n.fetch(path)
 }
 
-func TestReadAhead(t *testing.T) {
+func TestReadingFilesInOrderDownloadsTheNextOnes(t *testing.T) {
 	t.Parallel()
 	all := filesOf(20)
 	a, b := startNode(t, "a", all), startLazy(t, "b")
@@ -29,7 +29,7 @@ func TestReadAhead(t *testing.T) {
 	holds(t, all, a, b)
 }
 
-// A walk stops short of the cache size, and what it has read ahead makes room for a file that a program asks for.
+// Read-ahead stops before the cache is full, and its files are evicted for one that a program asks for.
 func TestReadAheadDisplacesNothing(t *testing.T) {
 	t.Parallel()
 	const size = 64 << 10

@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// TestRenamedElsewhere renames what a lazy node does not have while its peer is away. Then the peer has it under the
-// new name, whatever happens first: it asks for the content, is asked for it, or the lazy node is killed.
-func TestRenamedElsewhere(t *testing.T) {
+// A lazy node renames a file while its peer is away. The peer must end up with the new name, whichever happens first:
+// it asks for the content, it is asked for it, or the lazy node is killed.
+func TestRenameOfAFileThatIsNotDownloadedReachesThePeer(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("a long one\n", 20_000)
 	for _, row := range []struct {
@@ -61,7 +61,7 @@ func TestRenamedElsewhere(t *testing.T) {
 }
 
 // The deletion of the old name has come first, so the content of a renamed file is only in the peer's history.
-func TestRenamedElsewhereComesFromTheHistory(t *testing.T) {
+func TestRenamedFileThatIsNotDownloadedComesFromTheHistory(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("a long one\n", 20_000)
 	a, b := startNode(t, "a", tree{"f": "one", "g": "two", "long": long}), startLazy(t, "b")

@@ -29,9 +29,8 @@ func (n *node) fetch(path string) {
 	}
 }
 
-// TestFilesComeWhenTheyAreRead starts a lazy node beside a full one: names are there at once, contents when somebody
-// asks for them, and all of them once the node is not lazy any more.
-func TestFilesComeWhenTheyAreRead(t *testing.T) {
+// A lazy node gets the names at once, a content when it is asked for, and all contents once it is no longer lazy.
+func TestLazyNodeDownloadsFilesWhenTheyAreRead(t *testing.T) {
 	t.Parallel()
 	base := tree{"f": "one", "d/g": "two", "d/e/h": "three", "d/link": "-> g", "empty": "", "d/.resonateignore": "*.o\n"}.storable()
 	a, b := startNode(t, "a", base), startLazy(t, "b")

@@ -12,7 +12,7 @@ import (
 	"resonate/internal/network/members"
 )
 
-func TestNewMemberGetsNothingThatEndedBeforeItCame(t *testing.T) {
+func TestNewMemberGetsNoVersionThatEndedBeforeItJoined(t *testing.T) {
 	t.Parallel()
 	for name, isAway := range map[string]bool{"from a member that was there": false, "from one that was away": true} {
 		t.Run(name, func(t *testing.T) {
@@ -88,7 +88,7 @@ func (n *node) host(name string) *node {
 	return g
 }
 
-func TestGuestGetsNoNamesFromBeforeItCame(t *testing.T) {
+func TestGuestGetsNoNamesFromBeforeItJoined(t *testing.T) {
 	t.Parallel()
 	a, away, aw := sharing(t, tree{"secret1": "x", "secret2": "moved", "dir/secret3": "x", "dir/f": "f", "later": "x", "last": "x"})
 	aw.cut()

@@ -23,9 +23,8 @@ func forgotten(t testing.TB, p string, nodes ...*node) {
 	sameFolders(t, nodes...)
 }
 
-// TestWitnessKeepsNoTombstones has a deletion forgotten while a witness is away, and a witness with its empty tree
-// delete nothing.
-func TestWitnessKeepsNoTombstones(t *testing.T) {
+// A tombstone is dropped while a witness is away, and the witness's empty tree deletes nothing.
+func TestWitnessDoesNotDelayDroppingTombstones(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"f": "f", "h": "h"}), startNode(t, "b", nil)
 	connect(a, b)
@@ -69,16 +68,16 @@ func TestWitnessKeepsNoTombstones(t *testing.T) {
 	}
 }
 
-// TestWhatIsLostHereWasNotDeleted has a node lose what it once wrote, and its peer has. It lacks that when they meet
-// again, and has changed something else by then, so that its own stamps are above those of what it lacks.
-func TestWhatIsLostHereWasNotDeleted(t *testing.T) {
+// A node loses a version that it wrote, and that its peer has. Before they meet again it changes another file, so its
+// stamps are above that of the lost version.
+func TestVersionThatANodeHasLostIsNoDeletion(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
 		name string
 		lose func(a *node, backup string)
 	}{
 		{"restored from a backup", func(a *node, backup string) { copyState(a.t, backup, a.o.StateHome) }},
-		{"a damaged index", func(a *node, _ string) { a.garble("d", "f") }},
+		{"a damaged index", func(a *node, _ string) { a.corruptIndex("d", "f") }},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
@@ -119,9 +118,8 @@ func TestWhatIsLostHereWasNotDeleted(t *testing.T) {
 	}
 }
 
-// TestBackupOfBeforeTheFirstPeer takes a node back to when it knew of no other, and has it change something before it
-// meets the others again.
-func TestBackupOfBeforeTheFirstPeer(t *testing.T) {
+// A node is restored to a state in which it knew no other. It makes a change before it meets its peer again.
+func TestBackupFromBeforeTheFirstPeerDeletesNothing(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"stays": "s"}), startNode(t, "b", nil)
 	settled(t, a)
@@ -151,9 +149,9 @@ func TestBackupOfBeforeTheFirstPeer(t *testing.T) {
 	holds(t, want, a, b)
 }
 
-// What a peer is known to have seen may be newer than the root that it last reported: only what it reported with that
-// root says what its tree holds.
-func TestSeenGoesWithTheRootItWasSentWith(t *testing.T) {
+// What a peer is known to have seen may be newer than its last reported root. Only the vector that came with that root
+// says what the tree has.
+func TestSeenVectorOnlyDescribesTheRootItWasSentWith(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"f": "f"}), startNode(t, "b", nil)
 	connect(a, b)

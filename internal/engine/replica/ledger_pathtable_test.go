@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// TestPathTableIsLikeMaps changes a table and a map for each fact alike, also while it walks the table.
-func TestPathTableIsLikeMaps(t *testing.T) {
+// The same changes are made to a table and to the maps, also during an iteration.
+func TestPathTableBehavesLikeOneMapPerFlag(t *testing.T) {
 	var table pathTable
 	want := map[pathFlag]map[string]bool{runnable: {}, changedHere: {}, retrying: {}}
 	chance := rand.New(rand.NewPCG(1, 1))

@@ -17,9 +17,9 @@ func (n *node) stopClock() {
 	n.tune = func(r *Replica) { r.catalog.Stamps.Clock = func() time.Time { return time.Unix(1, 0) } }
 }
 
-// TestStampsAfterACrash has a node end without a word, with a clock that stands still: it gives out no stamp twice.
-// After a kill it continues with the next one, because people read them as times.
-func TestStampsAfterACrash(t *testing.T) {
+// The clock is stopped, so it cannot help. After a mere kill the node continues with the very next stamp, because
+// people read stamps as times.
+func TestNoStampIsIssuedTwiceAfterACrash(t *testing.T) {
 	t.Parallel()
 	a := newNode(t, "a", nil)
 	a.stopClock()
@@ -64,7 +64,7 @@ func copyState(t testing.TB, from, to string) {
 	}
 }
 
-func TestStampsAfterStateWasRestored(t *testing.T) {
+func TestEditAfterARestoredStateIsNotLost(t *testing.T) {
 	level.Slow(t)
 	t.Parallel()
 	for _, row := range []struct {
@@ -128,9 +128,8 @@ func TestStampsAfterStateWasRestored(t *testing.T) {
 	}
 }
 
-// TestStampsAfterACleanEnd has a node end and start again, and again: its stamps stay what the clock says, since people
-// read them as times.
-func TestStampsAfterACleanEnd(t *testing.T) {
+// People read stamps as times, so repeated restarts must not push them into the future.
+func TestStampsFollowTheClockAfterCleanRestarts(t *testing.T) {
 	n := startNode(t, "a", nil)
 	for range 4 {
 		before := n.entry("f")

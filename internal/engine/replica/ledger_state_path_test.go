@@ -11,8 +11,8 @@ import (
 	"resonate/merkle"
 )
 
-// TestLoadUndoesSave loads records with all combinations of what the index keeps of a path, and saves them again.
-func TestLoadUndoesSave(t *testing.T) {
+// The records have all combinations of what the index stores for a path.
+func TestLoadedPathIsSavedUnchanged(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", tree{"f": "f"})
 	settled(t, n)
@@ -45,9 +45,9 @@ func TestLoadUndoesSave(t *testing.T) {
 	})
 }
 
-// TestRestartChangesNoAnswer brings a path into each state that lasts. A node that is killed then, or ends, says the
-// same of it at its next start: how it stands, and what comes next.
-func TestRestartChangesNoAnswer(t *testing.T) {
+// A path is brought into each lasting state. After a kill or a clean stop, the node reports the same state and the same
+// next step.
+func TestPathStatesSurviveARestart(t *testing.T) {
 	level.Slow(t)
 	t.Parallel()
 	const path = "all/d1/f001"

@@ -2,8 +2,7 @@ package replica
 
 import "testing"
 
-// TestMisfitIsFoundAtTheStart holds that a start marks a record which differs from its entry, and no other.
-func TestMisfitIsFoundAtTheStart(t *testing.T) {
+func TestStartMarksOnlyRecordsThatDifferFromTheirEntries(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "a", tree{"d/fits": "x", "d/differs": "y"})
 	until(t, "the files are agreed", func() (done bool) {

@@ -9,10 +9,9 @@ import (
 	"resonate/internal/test/level"
 )
 
-// TestFileTakesThePlaceOfItsDirectory has what is deleted and what comes wait for each other, were it not seen: a file
-// goes to where a directory is, which has to be empty for that, and a deletion waits until the same content has come
-// elsewhere.
-func TestFileTakesThePlaceOfItsDirectory(t *testing.T) {
+// The file waits for the directory to be empty, and a deletion in the directory would wait for the same content to
+// arrive under its new name.
+func TestFileReplacesItsOwnDirectoryWithoutDeadlock(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
 		name       string
@@ -82,9 +81,8 @@ func takeDeletion(r *Replica, dir string) bool {
 	return !r.tree.Get(dir).Live()
 }
 
-// TestDirectoryStaysDeleted has a directory deleted, a file of which cannot go at the peer for a time: that must not
-// pass for what somebody keeps there.
-func TestDirectoryStaysDeleted(t *testing.T) {
+// The peer cannot delete one of the files for a while. That must not count as a user keeping the directory.
+func TestDirectoryStaysDeletedWhenAFileInItIsDeletedLate(t *testing.T) {
 	level.Slow(t)
 	t.Parallel()
 	for _, first := range []string{"the file", "the directories"} {
@@ -119,9 +117,9 @@ func TestDirectoryStaysDeleted(t *testing.T) {
 	}
 }
 
-// TestDirectoryAwaitsItsDeleter has who deleted a directory go away before it has reported what became of the files in
-// that: nobody else makes the directory known again, or it would be back where it was deleted.
-func TestDirectoryAwaitsItsDeleter(t *testing.T) {
+// The node that deleted a directory leaves before it has announced the deletions of the files. No other node may
+// announce the directory again, or it would come back on the deleter.
+func TestDeletedDirectoryIsNotRevivedWhileItsDeleterIsAway(t *testing.T) {
 	t.Parallel()
 	base := tree{"d/f": "text", "g": "stays"}
 	a, b, c := startNode(t, "a", base), startNode(t, "b", nil), startNode(t, "c", nil)

@@ -88,9 +88,9 @@ func (n *node) wantAudit(path string, nodes map[string]string, want ...string) {
 	})
 }
 
-// TestAuditTellsWhoSaidIt has a member tell versions in the name of a third one, and of the node itself: the audit has
-// them as its word, and knows which of its own the node never made.
-func TestAuditTellsWhoSaidIt(t *testing.T) {
+// A member announces versions in the name of a third node, and of the receiver itself. The audit names the announcer,
+// and detects the versions that the receiver never made.
+func TestAuditRecordsWhichPeerAnnouncedAVersion(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", tree{"mine": "1", "other": "1"})
 	until(t, "published", func() bool { return n.entry("mine") != nil && n.entry("other") != nil })
@@ -138,7 +138,7 @@ func TestAuditTellsWhoSaidIt(t *testing.T) {
 	n.wantAudit("mine", nodes, "published file mine by victim", kept, "applied file mine < liar by victim: never made", "published file mine by victim")
 }
 
-// TestHonestPeersAreNotSuspected has versions of a node's own come back to it in all the ways in which they do.
+// A node's own versions come back to it in each of the legitimate ways.
 func TestHonestPeersAreNotSuspected(t *testing.T) {
 	t.Parallel()
 	a, b, w := apart(t, tree{"f": "base", "g": "base", "d/x": "x", "d/y": "y", "d/z": "z"})
@@ -208,8 +208,8 @@ func holdsPath(t *testing.T, n *node, last string, names ...string) {
 	})
 }
 
-// TestAuditAfterAKill kills a node: what its index has is in its audit, and that its end is missing is reported.
-func TestAuditAfterAKill(t *testing.T) {
+// The audit has all that the index has, and reports that the record of the run's end is missing.
+func TestAuditIsCompleteAfterAKill(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"f": "1"}), startNode(t, "b", nil)
 	connect(a, b)
@@ -241,8 +241,8 @@ func TestAuditAfterAKill(t *testing.T) {
 	}
 }
 
-// TestAuditAfterStateWasRestored gives a node an old state: what its peer says of its lost past is reported as that.
-func TestAuditAfterStateWasRestored(t *testing.T) {
+// A node gets an old state, and its peer announces the versions that it made since.
+func TestAuditReportsVersionsThatARestoredStateHasLost(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"f": "1"}), startNode(t, "b", nil)
 	w := connect(a, b)
@@ -286,8 +286,7 @@ func TestAuditAfterStateWasRestored(t *testing.T) {
 	}
 }
 
-// TestFullDiskStopsNoSync has the audit not be written for a while.
-func TestFullDiskStopsNoSync(t *testing.T) {
+func TestSyncContinuesWhileTheAuditCannotBeWritten(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"f": "1"}), newNode(t, "b", nil)
@@ -308,7 +307,7 @@ func TestFullDiskStopsNoSync(t *testing.T) {
 	b.wantAudit("f", map[string]string{a.replica().Node().String(): "a"}, "applied file f < a by a")
 }
 
-func TestEvents(t *testing.T) {
+func TestListenerGetsAnEventForEachChange(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", nil), startNode(t, "b", nil)
 	nodes := map[string]string{a.replica().Node().String(): "a", b.replica().Node().String(): "b"}
@@ -351,7 +350,7 @@ func TestEvents(t *testing.T) {
 	}
 }
 
-func TestHeldIsAnEvent(t *testing.T) {
+func TestHoldingAChangeSendsAnEvent(t *testing.T) {
 	t.Parallel()
 	base := tree{}
 	for i := range 6 {
@@ -380,8 +379,8 @@ func TestHeldIsAnEvent(t *testing.T) {
 	<-done
 }
 
-// TestLockNotes has what became of locks in the audit, and reported as events; what is delegated is only reported.
-func TestLockNotes(t *testing.T) {
+// Listeners get all of them.
+func TestLockEventsAreAuditedExceptForDelegations(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", nil)
 	self, other := n.replica().Node(), merkle.NodeID{3}

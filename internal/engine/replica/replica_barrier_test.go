@@ -8,9 +8,9 @@ import (
 	"resonate/syncproto"
 )
 
-// TestNewestIsAskedForOverAThird has a node get a lock after one that it is not connected with: the third, between
-// them, has heard all of that one before it says that it has reported all.
-func TestNewestIsAskedForOverAThird(t *testing.T) {
+// A node gets a lock whose previous holder it is not connected to. The node between them must have all of that holder's
+// versions before it answers the barrier.
+func TestBarrierIsRelayedThroughAThirdNode(t *testing.T) {
 	t.Parallel()
 	hub, last, next := startNode(t, "hub", tree{"f": "f"}), startNode(t, "last", nil), startNode(t, "next", nil)
 	connect(hub, last)
@@ -32,9 +32,8 @@ func TestNewestIsAskedForOverAThird(t *testing.T) {
 	}
 }
 
-// TestManyBarriersAtATime has a peer ask far more often to hear everything than can be answered by then, as one does on
-// which scripts lock or look for files while much is still to be reported: the session lasts.
-func TestManyBarriersAtATime(t *testing.T) {
+// A peer sends barriers much faster than they can be answered, as when scripts take locks during a large sync.
+func TestSessionSurvivesManyPendingBarriers(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"f": "f"}), startNode(t, "b", nil)
 	connect(a, b)

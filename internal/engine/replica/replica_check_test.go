@@ -69,7 +69,7 @@ func TestCheckFindsDamage(t *testing.T) {
 	}
 }
 
-// TestCheckAloneLoadsEveryRecord has records with an earlier version, and with several names.
+// Some records have an earlier version, and some have hard links.
 func TestCheckAloneLoadsEveryRecord(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"edited": "1", "linked": "2"}), startNode(t, "b", nil)
@@ -87,9 +87,8 @@ func TestCheckAloneLoadsEveryRecord(t *testing.T) {
 	a.sound()
 }
 
-// TestDaemonMendsItsIndex starts a daemon on a damaged index without any check: it mends what it cannot read, and does
-// not take for deleted what it lost.
-func TestDaemonMendsItsIndex(t *testing.T) {
+// No check is run. The paths that the index has lost must not count as deleted.
+func TestDaemonRepairsADamagedIndexAtItsStart(t *testing.T) {
 	level.Slow(t)
 	t.Parallel()
 	for _, row := range damages {
@@ -114,16 +113,15 @@ func TestDaemonMendsItsIndex(t *testing.T) {
 	}
 }
 
-// TestLiveCheckMends plants damage under a running daemon.
-func TestLiveCheckMends(t *testing.T) {
+func TestCheckRepairsDamageUnderARunningDaemon(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
 		name   string
 		damage func(n *node)
 		want   []string
 	}{
-		{"changed bytes, same size and mtime", func(n *node) { n.rot("d/a") }, []string{"d/a: content"}},
-		{"changed bytes of a long file", func(n *node) { n.rot("long") }, []string{"long: content"}},
+		{"changed bytes, same size and mtime", func(n *node) { n.corrupt("d/a") }, []string{"d/a: content"}},
+		{"changed bytes of a long file", func(n *node) { n.corrupt("long") }, []string{"long: content"}},
 		{"a record that was lost", func(n *node) { n.inLoop(func(r *Replica) { r.catalog.SetRecord("d/a", nil) }) }, []string{"d/a: record"}},
 		{"a wrong block list", func(n *node) {
 			var x *index.Index
@@ -175,12 +173,12 @@ func TestLiveCheckMends(t *testing.T) {
 	}
 }
 
-// TestRotBesideAWrongList has a file damaged together with its block list: neither helps to mend the other.
-func TestRotBesideAWrongList(t *testing.T) {
+// Neither can be used to repair the other.
+func TestDamagedFileWithADamagedBlockListIsRepaired(t *testing.T) {
 	a, b := startOld(t, "a", checkTree), startNode(t, "b", nil)
 	connect(a, b)
 	holds(t, checkTree, a, b)
-	a.rot("long")
+	a.corrupt("long")
 	var x *index.Index
 	a.inLoop(func(r *Replica) { x = r.index })
 	rec, list, err := x.Read("long")
@@ -193,13 +191,12 @@ func TestRotBesideAWrongList(t *testing.T) {
 	a.sound()
 }
 
-// TestRotWithoutPeers has damaged content while nobody can be asked: it is held, over a restart too, and the user may
-// take it for good.
-func TestRotWithoutPeers(t *testing.T) {
+// The hold survives a restart, and the user may approve the damaged content.
+func TestDamagedFileIsHeldWithoutPeers(t *testing.T) {
 	a := startOld(t, "a", tree{"f": "content"})
 	settled(t, a)
 	entry := a.entry("f").Hash()
-	a.rot("f")
+	a.corrupt("f")
 	sum := a.wantCheck(control.CheckOptions{Read: true, Repair: true}, "f: content")
 	if sum.Repaired != 0 {
 		t.Errorf("mended %d, want 0: there is no peer", sum.Repaired)
@@ -224,9 +221,8 @@ func TestRotWithoutPeers(t *testing.T) {
 	}
 }
 
-// TestCheckOfALiveFolder checks a folder, again and again, in which files and directories come, change, move and go, at
-// both nodes: nothing that is only late is a difference.
-func TestCheckOfALiveFolder(t *testing.T) {
+// The check runs again and again while both nodes create, change, move and delete files and directories.
+func TestCheckReportsNoPendingWorkAsDamage(t *testing.T) {
 	level.E2E(t)
 	a, b := newNode(t, "a", files(40, "start")), newNode(t, "b", nil)
 	for _, n := range []*node{a, b} {
@@ -278,9 +274,8 @@ func (n *node) churn(ctx context.Context) {
 	}
 }
 
-// TestCheckAfterAKill checks a folder whose daemon was killed before it wrote down what it had swapped in: that is no
-// damage.
-func TestCheckAfterAKill(t *testing.T) {
+// The daemon is killed after it has swapped files in, and before it has committed that.
+func TestCheckFindsNoDamageAfterAKill(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
 		name   string
@@ -315,7 +310,7 @@ func TestCheckAfterAKill(t *testing.T) {
 	}
 }
 
-func TestCheckAloneRefuses(t *testing.T) {
+func TestCheckAloneRefusesAFolderInUseOrNeverSynced(t *testing.T) {
 	a := startNode(t, "a", tree{"f": "x"})
 	settled(t, a)
 	none := func(control.CheckReport) error { return nil }

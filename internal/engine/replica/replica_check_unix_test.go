@@ -10,15 +10,14 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// TestCheckLeavesWhatUsersWrote has a file written to, and its time put back, while no daemon runs: that is no damage,
-// and a repair sends it to the peers.
-func TestCheckLeavesWhatUsersWrote(t *testing.T) {
+// The file is written, and its mtime set back, while no daemon runs. A repair sends it to the peers.
+func TestCheckTakesAnEditWithItsOldMTimeForNoDamage(t *testing.T) {
 	a, b := startOld(t, "a", checkTree), startNode(t, "b", nil)
 	w := connect(a, b)
 	holds(t, checkTree, a, b)
 	w.cut()
 	a.stopNode()
-	a.behind("d/a")
+	a.editKeepingMTime("d/a")
 	date := lstat(t, a.path("l")).ModTime().UnixNano()
 	root, err := safefs.Open(a.dir)
 	if err != nil {

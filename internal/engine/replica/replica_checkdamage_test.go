@@ -76,7 +76,7 @@ func (n *node) wantCheck(o control.CheckOptions, want ...string) control.CheckSu
 	return sum
 }
 
-// sound wants that nothing differs, however deep one looks.
+// sound fails the test if the deepest check finds any difference.
 func (n *node) sound() {
 	n.t.Helper()
 	n.wantCheck(control.CheckOptions{Read: true})
@@ -102,23 +102,23 @@ func (n *node) stopNode() {
 	})
 }
 
-// rot changes a byte of a file as a failing disk does: nothing tells that somebody has written to it.
-func (n *node) rot(p string) {
+// corrupt changes a byte of a file as a failing disk does, without any sign of a write.
+func (n *node) corrupt(p string) {
 	n.t.Helper()
 	if n.cancel == nil {
-		ctime := n.behind(p)
+		ctime := n.editKeepingMTime(p)
 		n.editRecord(p, func(rec *index.Record) { rec.Disk.CTime, rec.Disk.Checked = ctime, ctime+int64(time.Minute) })
 		return
 	}
 	n.inLoop(func(r *Replica) { // which does not look meanwhile
-		rec, ctime := r.catalog.Record(p), n.behind(p)
+		rec, ctime := r.catalog.Record(p), n.editKeepingMTime(p)
 		rec.CTime, rec.Checked = ctime, ctime+int64(time.Minute)
 	})
 }
 
-// behind changes a byte of a file as a user does who puts its time back, and returns the ctime: size, mtime and inode
-// stay.
-func (n *node) behind(p string) int64 {
+// editKeepingMTime changes a byte of a file and sets its mtime back, so that its size, mtime and inode stay the same.
+// It returns the ctime.
+func (n *node) editKeepingMTime(p string) int64 {
 	n.t.Helper()
 	info := lstat(n.t, n.path(p))
 	f, err := os.OpenFile(n.path(p), os.O_RDWR, 0)
@@ -160,8 +160,9 @@ func (n *node) indexFile() string {
 	return filepath.Join(n.o.StateHome, "resonate", n.replica().Node().String(), "index.db")
 }
 
-// garble flips a byte of the values that the index has for paths: the entries' canonical bytes are sought in the file.
-func (n *node) garble(paths ...string) {
+// corruptIndex flips a byte in the index values of paths. It finds them by searching the file for their encoded
+// entries.
+func (n *node) corruptIndex(paths ...string) {
 	n.t.Helper()
 	entries := make(map[string]string) // canonical bytes -> one path
 	n.editIndex(func(x *index.Index) {
@@ -222,8 +223,8 @@ var damages = []struct {
 	heals  bool     // a daemon that starts sees by itself
 	gone   string   // deleted by the repair: the damage cannot be distinguished from a deletion
 }{
-	{name: "changed bytes, same size and mtime", damage: func(n *node) { n.rot("d/a") }, read: true, want: []string{"d/a: content"}},
-	{name: "changed bytes of a long file", damage: func(n *node) { n.rot("long") }, read: true, want: []string{"long: content"}},
+	{name: "changed bytes, same size and mtime", damage: func(n *node) { n.corrupt("d/a") }, read: true, want: []string{"d/a: content"}},
+	{name: "changed bytes of a long file", damage: func(n *node) { n.corrupt("long") }, read: true, want: []string{"long: content"}},
 	{
 		name: "a deleted record", want: []string{"d/a: unknown"}, heals: true,
 		damage: func(n *node) { n.editIndex(func(x *index.Index) { commitIndex(n.t, x, index.Change{Path: "d/a"}) }) },
@@ -254,11 +255,11 @@ var damages = []struct {
 			})
 		},
 	},
-	{name: "a garbled value", damage: func(n *node) { n.garble("long") }, want: []string{"long: index", "long: unknown"}, heals: true},
-	{name: "a garbled bundle", damage: func(n *node) { n.garble("d/a") }, want: []string{"d/a: unknown", "d/b: unknown", "d: index"}, heals: true},
+	{name: "a garbled value", damage: func(n *node) { n.corruptIndex("long") }, want: []string{"long: index", "long: unknown"}, heals: true},
+	{name: "a garbled bundle", damage: func(n *node) { n.corruptIndex("d/a") }, want: []string{"d/a: unknown", "d/b: unknown", "d: index"}, heals: true},
 	{
 		name: "garbled directories", heals: true,
-		damage: func(n *node) { n.garble("d", "e") },
+		damage: func(n *node) { n.corruptIndex("d", "e") },
 		want:   []string{": index", "d/a: unknown", "d/b: unknown", "d: index", "d: unknown", "e: index", "e: unknown"},
 	},
 }

@@ -34,15 +34,15 @@ func crashed(t *testing.T, files tree) (a, b *node, w *wire) {
 	return a, b, w
 }
 
-// spoil gives a file other bytes, and keeps its mtime.
-func (n *node) spoil(p, content string) {
+// overwriteKeepingMTime gives a file other bytes, and keeps its mtime.
+func (n *node) overwriteKeepingMTime(p, content string) {
 	at := lstat(n.t, n.path(p)).ModTime()
 	n.write(p, content)
 	n.age(p, at)
 }
 
-// TestGroupThatFailsAtTheEnd has the last group but one fail when the node is ending already.
-func TestGroupThatFailsAtTheEnd(t *testing.T) {
+// The last commit but one fails when the node is already stopping.
+func TestCommitThatFailsDuringShutdownLosesNoVersion(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"f": "f"}), startNode(t, "b", nil)
 	w := connect(a, b)
@@ -71,9 +71,8 @@ func TestGroupThatFailsAtTheEnd(t *testing.T) {
 	}
 }
 
-// TestEndWhileCallsComeIn ends a node while goroutines of its own hand things to its loop: none of them holds up the
-// end, after which what was not written down would be taken for somebody's changes.
-func TestEndWhileCallsComeIn(t *testing.T) {
+// A delayed shutdown would skip the last commit, and the unsaved state would then look like local changes.
+func TestCallsToTheLoopDoNotDelayShutdown(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", tree{"f": "x"})
 	n.inLoop(func(r *Replica) {
@@ -92,8 +91,8 @@ func TestEndWhileCallsComeIn(t *testing.T) {
 	}
 }
 
-// TestEndDoesNotWaitForASlowDisk ends a node whose last commit hangs. The folder stays taken until that is over.
-func TestEndDoesNotWaitForASlowDisk(t *testing.T) {
+// The last commit hangs. The folder stays locked until it has ended.
+func TestShutdownDoesNotWaitForASlowDisk(t *testing.T) {
 	t.Parallel()
 	n := newNode(t, "n", tree{"f": "x"})
 	n.o.EndTime = 0
@@ -122,8 +121,8 @@ func TestSuspectsOfEarlierReleases(t *testing.T) {
 	a.write("edited", "a day's work")
 	a.remove("deleted")
 	a.write("new", "new")
-	a.spoil("empty", "")
-	a.spoil("torn", "olx")
+	a.overwriteKeepingMTime("empty", "")
+	a.overwriteKeepingMTime("torn", "olx")
 	x, err := index.Open(filepath.Join(a.replica().State(), "index.db"))
 	if err != nil {
 		t.Fatal(err)

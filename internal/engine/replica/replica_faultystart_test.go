@@ -14,9 +14,8 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// TestStartsWhateverFails has each of the operations on files that a start does fail once. It refuses to start then,
-// and says why, or goes on with what it could not do; and nothing is lost.
-func TestStartsWhateverFails(t *testing.T) {
+// Each file operation of a start fails once. The node then either refuses to start and says why, or runs on.
+func TestFailureOfAnyFileOperationAtTheStartLosesNothing(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
 	base := tree{"f": "content", "d/g": "more"}
@@ -70,8 +69,7 @@ type unlikely struct{ at safefs.Label }
 func (e *unlikely) Error() string { return "failed at " + string(e.at) }
 func (e *unlikely) Unwrap() error { return syscall.EIO }
 
-// TestFolderThatCannotBeLocked has a disk without locks distinguished from another daemon that has the folder.
-func TestFolderThatCannotBeLocked(t *testing.T) {
+func TestDiskWithoutLocksIsNotTakenForAnotherDaemon(t *testing.T) {
 	t.Parallel()
 	a := newNode(t, "a", tree{"f": "content"})
 	a.on("place.flock", func() error { return syscall.ENOLCK })

@@ -127,7 +127,7 @@ func (h fileHost) Readable(path string) error {
 	if h.r.at(path).is(onHold) {
 		return nil
 	}
-	return h.r.checkNothingPending(path)
+	return h.r.awaitRest(path)
 }
 
 func (h fileHost) Writable(path string, together bool) error {
@@ -147,12 +147,12 @@ func (h fileHost) Writable(path string, together bool) error {
 	case held != nil:
 		return fmt.Errorf("%s was changed here, and is held: %s: %w", path, r.describe(held).Cause, control.ErrNotSynced)
 	}
-	return r.checkNothingPending(path)
+	return r.awaitRest(path)
 }
 
-// checkNothingPending returns a fileapi.LaterError, which makes the caller retry, while the first scan runs or path has
-// an unpublished change or an incoming version. It does not block.
-func (r *Replica) checkNothingPending(path string) error {
+// awaitRest returns a fileapi.LaterError, which makes the caller retry, while the first scan runs or path has an
+// unpublished change or an incoming version. It does not block.
+func (r *Replica) awaitRest(path string) error {
 	if !r.catalog.Scanned() {
 		return fileapi.LaterError{Why: "the folder is still being scanned"}
 	}

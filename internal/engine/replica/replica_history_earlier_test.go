@@ -43,7 +43,7 @@ func (n *node) versionWith(path, content string) control.Version {
 	return control.Version{}
 }
 
-func TestRestoreBetweenKeptVersions(t *testing.T) {
+func TestRestoreForATimeBetweenVersionsReportsTheEarlierOne(t *testing.T) {
 	t.Parallel()
 	for _, onWriter := range []bool{false, true} {
 		a, b, _ := sharing(t, tree{})
@@ -120,7 +120,7 @@ func TestListedDatabaseGetsItsOwnLog(t *testing.T) {
 	holds(t, old, a, b)
 }
 
-func TestVersionThatGoesDuringItsRestore(t *testing.T) {
+func TestRestoreFailsIfItsVersionIsRemovedMeanwhile(t *testing.T) {
 	t.Parallel()
 	a, b, _ := sharing(t, tree{})
 	changes(t, a, b, tree{"f": "1"}, tree{"f": "2"})

@@ -31,7 +31,7 @@ func onEachNode(t *testing.T, base tree, test func(t *testing.T, a, b, restorer 
 	}
 }
 
-func TestRestoreAfterASaveByRename(t *testing.T) {
+func TestRestoreWorksAfterASaveByRename(t *testing.T) {
 	level.Slow(t)
 	onEachNode(t, tree{"f": "first"}, func(t *testing.T, a, b, n *node) {
 		for _, save := range [][2]string{{"first", "good"}, {"good", "bad"}} {
@@ -56,7 +56,7 @@ func TestRestoreAfterASaveByRename(t *testing.T) {
 	})
 }
 
-func TestRestoreFromAnEditorsBackup(t *testing.T) {
+func TestRestoreWorksFromAnEditorsBackup(t *testing.T) {
 	onEachNode(t, tree{"f": "good", "f.tmp": "bad"}, func(t *testing.T, a, b, n *node) {
 		a.renames("f", "f~", tree{"f~": "good", "f.tmp": "bad"}, b)
 		a.renames("f.tmp", "f", tree{"f~": "good", "f": "bad"}, b)
@@ -65,7 +65,7 @@ func TestRestoreFromAnEditorsBackup(t *testing.T) {
 	})
 }
 
-func TestRestoreInARenamedDirectory(t *testing.T) {
+func TestRestoreWorksInARenamedDirectory(t *testing.T) {
 	level.Slow(t)
 	onEachNode(t, tree{"d/f": "good", "d/g": "g", "d/gone": "gone", "d/l": "-> f"}.storable(), func(t *testing.T, a, b, n *node) {
 		then := time.Now()
@@ -97,7 +97,7 @@ func TestRestoreInARenamedDirectory(t *testing.T) {
 	})
 }
 
-func TestRestoreWhatWasRenamedAndOverwritten(t *testing.T) {
+func TestRestoreFindsAFileThatWasRenamedAndOverwritten(t *testing.T) {
 	onEachNode(t, tree{"d/x": "x", "d/y": "y"}, func(t *testing.T, a, b, n *node) {
 		old := time.Now().Add(-time.Hour) // by its time, the version would seem to have been at its new name
 		if err := os.Chtimes(a.path("d/x"), old, old); err != nil {

@@ -67,7 +67,7 @@ func (n *node) isAlone() {
 	until(n.t, n.name+" has no peer", func() bool { return len(n.status().Peers) == 0 })
 }
 
-func TestRestoreOwnChanges(t *testing.T) {
+func TestOwnChangesAreRestoredFromThePeersHistory(t *testing.T) {
 	t.Parallel()
 	a, b, _ := sharing(t, tree{"f": "v1", "l": "-> one", "empty": ""}.storable())
 	a.write("f", "v2")
@@ -151,7 +151,7 @@ func TestRestoreLongNamesWithoutNotes(t *testing.T) {
 	}
 }
 
-func TestRestoreAfterAMove(t *testing.T) {
+func TestRestoreOfAMovedPathNamesItsNewPlace(t *testing.T) {
 	t.Parallel()
 	a, b, _ := sharing(t, tree{"d/f": "f", "d/g": "g"})
 	if err := os.Rename(a.path("d"), a.path("e")); err != nil {
@@ -245,7 +245,7 @@ func TestReceiveOnlyNodeSharesOnlyWhatWasSynced(t *testing.T) {
 	holds(t, tree{"f": "synced", ignore.Name: ""}, a, b)
 }
 
-func TestRestoreWhenThePeerGoes(t *testing.T) {
+func TestRestoreLeavesNothingBehindIfThePeerDisconnects(t *testing.T) {
 	t.Parallel()
 	base := tree{"f": strings.Repeat("content", 1<<18)}
 	a, b, w := sharing(t, base)
@@ -261,7 +261,7 @@ func TestRestoreWhenThePeerGoes(t *testing.T) {
 	holds(t, base, a, b)
 }
 
-func TestHistoryGivesWayToAVersion(t *testing.T) {
+func TestHistoryIsTrimmedToMakeRoomForAnIncomingVersion(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", nil), newNode(t, "b", nil)
 	b.o.DiskReserve = 1
@@ -371,7 +371,7 @@ func TestRestoreTakesALogOfTheSameTimeAlong(t *testing.T) {
 }
 
 // Only b has the deleted file, so a's own history may go for it.
-func TestHistoryGivesWayToARestore(t *testing.T) {
+func TestHistoryIsTrimmedToMakeRoomForARestore(t *testing.T) {
 	t.Parallel()
 	a, b := newNode(t, "a", tree{"f": "f"}), startNode(t, "b", nil)
 	a.o.DiskReserve = 1

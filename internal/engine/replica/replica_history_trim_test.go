@@ -20,7 +20,7 @@ const sizeUnit = 48 << 10
 
 var oneUnit = strings.Repeat("x", sizeUnit)
 
-func TestTrimHistory(t *testing.T) {
+func TestHistoryIsTrimmedToItsLimits(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
 	hour := func(n int) time.Time { return now.Add(-time.Duration(n) * time.Hour) }
@@ -65,9 +65,9 @@ func TestTrimHistory(t *testing.T) {
 	}
 }
 
-// TestTrimWhatStoodBriefly has a log that was replaced each minute for two hours. Its versions do not drive out what
-// was deleted before, nor the version of it that had stood for long.
-func TestTrimWhatStoodBriefly(t *testing.T) {
+// A log was replaced each minute for two hours. Its versions must displace neither a file that was deleted earlier, nor
+// the version of the log that was current for long.
+func TestShortLivedVersionsAreTrimmedFirst(t *testing.T) {
 	t.Parallel()
 	n := newNode(t, "n", nil)
 	now := time.Now()
@@ -102,9 +102,8 @@ func TestTrimWhatStoodBriefly(t *testing.T) {
 	}
 }
 
-// TestTrimEmptyDirectories has directories in the history that were deleted as a whole, in which there were others
-// without any file.
-func TestTrimEmptyDirectories(t *testing.T) {
+// The history has directories that were deleted as a whole, and that contain empty directories.
+func TestTrimRemovesEmptyDirectories(t *testing.T) {
 	t.Parallel()
 	n := newNode(t, "n", nil)
 	now := time.Now()
@@ -130,10 +129,9 @@ func TestTrimEmptyDirectories(t *testing.T) {
 	}
 }
 
-// TestTrimHistoryPastWhatStays has something in the history that cannot be removed, as the files of another user in a
-// directory that was deleted as a whole: the rest is brought within its bounds anyway, and nothing newer goes in
-// place of it.
-func TestTrimHistoryPastWhatStays(t *testing.T) {
+// The history has files that cannot be removed, such as another user's. The rest is still trimmed to the limits, and no
+// newer version is removed in their place.
+func TestTrimSkipsWhatItCannotRemove(t *testing.T) {
 	t.Parallel()
 	n := newNode(t, "n", nil)
 	now := time.Now()

@@ -11,9 +11,8 @@ import (
 	"resonate/internal/test/safety"
 )
 
-// TestKilledInASwapOfThreeMoves stops a swap after each step that a file system without an exchange takes. The node
-// then starts without a peer, and has a whole file at the path.
-func TestKilledInASwapOfThreeMoves(t *testing.T) {
+// The swap is stopped after each of its renames. The node then starts without a peer.
+func TestKillDuringASwapWithoutExchangeLeavesAWholeFile(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
 	for steps, want := range map[int]string{1: "old", 2: "new", 3: "new", 4: "new"} {

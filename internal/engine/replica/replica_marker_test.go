@@ -11,8 +11,8 @@ import (
 	"resonate/internal/folder"
 )
 
-// emptied does rm -rf DIR/* DIR/.resonate.
-func emptied(n *node) error {
+// emptyFolder does rm -rf DIR/* DIR/.resonate.
+func emptyFolder(n *node) error {
 	names, err := filepath.Glob(n.path("*"))
 	if err != nil {
 		return err
@@ -23,7 +23,7 @@ func emptied(n *node) error {
 	return err
 }
 
-func TestStartWithoutMarker(t *testing.T) {
+func TestStartWithoutMarkerIsRefusedUnlessFresh(t *testing.T) {
 	t.Parallel()
 	base := tree{"f": "f", "d/g": "g"}
 	a, b := startNode(t, "a", base), startNode(t, "b", nil)
@@ -31,7 +31,7 @@ func TestStartWithoutMarker(t *testing.T) {
 	holds(t, base, a, b)
 	w.cut()
 	was := a.replica().Node()
-	if err := errors.Join(a.end(), emptied(a)); err != nil {
+	if err := errors.Join(a.end(), emptyFolder(a)); err != nil {
 		t.Fatal(err)
 	}
 	err := a.tryStart()
@@ -76,7 +76,7 @@ func TestCopiedFolderIsANewNode(t *testing.T) {
 	holds(t, tree{"g": "g"}, a, c)
 }
 
-func TestRefusedFolders(t *testing.T) {
+func TestUnsuitableFoldersAreRefusedWithAReason(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "a", tree{"sub/deep/x": "x"})
 	settled(t, a)
@@ -115,9 +115,9 @@ func TestRefusedFolders(t *testing.T) {
 	}
 }
 
-// TestPlaceIsWrittenOnce: what a node is known by after a change of device numbers is never truncated, and so never
-// lost.
-func TestPlaceIsWrittenOnce(t *testing.T) {
+// The stored location identifies a node after its device numbers change. It is never truncated, so a crash cannot lose
+// it.
+func TestFolderLocationIsWrittenOnlyOnce(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", tree{"f": "f"})
 	settled(t, n)

@@ -14,9 +14,8 @@ import (
 	"resonate/internal/test/level"
 )
 
-// TestForgottenBeforeAKill has a node forget the only other one and be killed: afterwards nobody waits for that any
-// more.
-func TestForgottenBeforeAKill(t *testing.T) {
+// A node forgets the only other one and is killed. Afterwards nothing waits for that member.
+func TestForgottenMemberStaysForgottenAfterAKill(t *testing.T) {
 	level.Slow(t)
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"f": "f", "g": "g"}), startNode(t, "b", nil)
@@ -43,9 +42,7 @@ func TestForgottenBeforeAKill(t *testing.T) {
 	forgotten(t, "f", a)
 }
 
-// TestForgottenOnAFullDisk has a node forget another while its state cannot be written: that is reported, and made good
-// as soon as it can be.
-func TestForgottenOnAFullDisk(t *testing.T) {
+func TestForgettingAMemberOnAFullDiskIsReportedAndSavedLater(t *testing.T) {
 	level.Slow(t)
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"f": "f"}), startNode(t, "b", nil)

@@ -14,9 +14,8 @@ import (
 	"resonate/merkle"
 )
 
-// TestRestGivesMemoryBack has a replica come to rest after much work: block lists that lie in the index leave the
-// memory, and are still there when asked for.
-func TestRestGivesMemoryBack(t *testing.T) {
+// After much work, the block lists that the index has leave the memory, and can still be read.
+func TestIdleReplicaFreesMemory(t *testing.T) {
 	n := startNode(t, "a", tree{"f": "content"})
 	known := func(r *Replica) bool { rec := r.catalog.Record("f"); return rec != nil && rec.Blocks() != nil }
 	eventually(t, "the file to be published", func() (why string) {

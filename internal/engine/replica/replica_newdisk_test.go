@@ -40,8 +40,8 @@ func (n *node) editMarker(edit func(m *folder.Marker)) {
 	}
 }
 
-// Of a folder and its copy, both of which are there, one is the node, whichever starts first.
-func TestCopyBesideItsOriginal(t *testing.T) {
+// Both exist, and either may start first.
+func TestOnlyOneOfAFolderAndItsCopyKeepsTheNodeID(t *testing.T) {
 	level.Slow(t)
 	t.Parallel()
 	for _, first := range []string{"copy", "original"} {
@@ -73,9 +73,9 @@ func TestCopyBesideItsOriginal(t *testing.T) {
 	}
 }
 
-// What a file system says of a directory may change with each mount: its device, and on an overlay its inode. A marker
-// of an earlier version does not say when the root was made.
-func TestNumbersThatDoNotLast(t *testing.T) {
+// A directory's device number may change with each mount, and on an overlay its inode too. The marker of an earlier
+// release lacks the root's birth time.
+func TestNodeKeepsItsIDWhenDeviceAndInodeNumbersChange(t *testing.T) {
 	level.Slow(t)
 	t.Parallel()
 	for _, row := range []struct {

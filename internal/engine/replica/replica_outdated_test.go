@@ -7,7 +7,7 @@ import (
 	"resonate/syncproto"
 )
 
-func TestReleasesThatAreRefused(t *testing.T) {
+func TestTooOldReleasesAreRefused(t *testing.T) {
 	for _, row := range []struct {
 		name    string
 		release uint32

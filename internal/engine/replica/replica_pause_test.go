@@ -77,8 +77,8 @@ func TestPauseEndsAllExchange(t *testing.T) {
 	}
 }
 
-// TestResumedIsReported: whoever dials hears of the end of a pause, by the user's word or at its time.
-func TestResumedIsReported(t *testing.T) {
+// The dialer is told when a pause ends, by a command or by its timeout.
+func TestEndOfAPauseIsReported(t *testing.T) {
 	t.Parallel()
 	n := newNode(t, "n", nil)
 	var reported atomic.Int32

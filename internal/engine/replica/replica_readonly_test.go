@@ -30,9 +30,8 @@ func (n *node) hasModes(what string, want map[string]fs.FileMode) {
 
 func treeScope(path string) locking.Scope { return locking.Scope{Kind: locking.Tree, Path: path} }
 
-// TestProtectionsAreBounded protects nothing under a lock on more files than the bound, and what others hold beside it
-// all the same; also where the bound is passed by files that come later.
-func TestProtectionsAreBounded(t *testing.T) {
+// The files under other locks still become read-only. The limit also applies if later files exceed it.
+func TestLockOnTooManyFilesMakesNoneReadOnly(t *testing.T) {
 	t.Parallel()
 	const most = 2 * readonly.PerTurn
 	files := tree{"small/f": "f"}
@@ -55,9 +54,8 @@ func TestProtectionsAreBounded(t *testing.T) {
 	a.hasModes("one is protected", map[string]fs.FileMode{"small/f": 0o444, "big/0": 0o644})
 }
 
-// TestProtectionsAfterAKill kills a node whose files are protected: a check of the folder finds nothing, and the next
-// start undoes the protections. A clean end undoes them at once.
-func TestProtectionsAfterAKill(t *testing.T) {
+// A check of the folder finds no damage, and the next start restores the modes. A clean stop restores them too.
+func TestReadOnlyFilesBecomeWritableAgainAfterAKill(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "a", tree{"f": "f", "dir/g": "g"})
 	settled(t, a)

@@ -19,9 +19,8 @@ func inodeOf(t testing.TB, full string) uint64 {
 	return inode
 }
 
-// TestDiskThatHasLostWrites has a sync fail once. That the next succeeds says nothing of what was written before: it is
-// read from the disk, and what is not there is written again.
-func TestDiskThatHasLostWrites(t *testing.T) {
+// One sync fails. The success of the next says nothing about earlier writes, so those files are read from the disk.
+func TestWritesLostByAFailedSyncAreRepeated(t *testing.T) {
 	level.Slow(t)
 	t.Parallel()
 	long := strings.Repeat("0123456789abcdef", 8<<10)
@@ -99,8 +98,7 @@ func TestDiskThatHasLostWrites(t *testing.T) {
 	}
 }
 
-// TestDiskThatKeptAll has a sync fail, though all that was written is there: nothing is written again.
-func TestDiskThatKeptAll(t *testing.T) {
+func TestFailedSyncWithoutLossRewritesNothing(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("0123456789abcdef", 1<<17) + "end" // more than is read at a time
 	want := tree{"short": "short", "long": long, "empty": ""}

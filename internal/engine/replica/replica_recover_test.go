@@ -23,9 +23,8 @@ func (n *node) killBeforeCommit() (happened func() bool) {
 	return n.dead.Load
 }
 
-// TestBygoneTombstoneStaysDropped brings back a tombstone that all have seen and dropped, as a crash between two
-// commits can: it is dropped again, or the trees would differ for ever.
-func TestBygoneTombstoneStaysDropped(t *testing.T) {
+// A crash between two commits can bring back a tombstone that all members have dropped. The trees would then differ.
+func TestExpiredTombstoneIsDroppedAgainAfterACrash(t *testing.T) {
 	base := tree{"f": "content", "g": "content"}
 	a, b := startNode(t, "a", base), startNode(t, "b", nil)
 	connect(a, b)
@@ -48,16 +47,15 @@ func TestBygoneTombstoneStaysDropped(t *testing.T) {
 	}
 }
 
-// TestKilledAfterSettingAside kills a node just after it has set a user's edit aside because of another node's lock:
-// the file is not taken for deleted.
-func TestKilledAfterSettingAside(t *testing.T) {
+// A node is killed just after it has moved a user's edit aside because of another node's lock.
+func TestKillAfterSettingAnEditAsideDeletesNothing(t *testing.T) {
 	t.Parallel()
 	killAfterSettingAside(t, func(r *Replica, c *change) bool {
 		return r.publisher.undoLocked(c, &locking.Claim{Host: "b", Scopes: []locking.Scope{onePath("f")}})
 	})
 }
 
-func TestKilledAfterSettingAsideUnderALostLock(t *testing.T) {
+func TestKillAfterSettingAnEditAsideUnderALostLockDeletesNothing(t *testing.T) {
 	t.Parallel()
 	killAfterSettingAside(t, func(r *Replica, c *change) bool { return mountLockHost{r}.MoveAside(c.path) })
 }

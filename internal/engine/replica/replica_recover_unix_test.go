@@ -10,9 +10,9 @@ import (
 	"time"
 )
 
-// TestKilledWhileAFetchedFileWaits kills a node that has fetched a long file, and waits for who writes to what that
-// replaces. It was never anybody's: it does not go to the history, and is not fetched again.
-func TestKilledWhileAFetchedFileWaits(t *testing.T) {
+// A node has fetched a large file, and waits for a program that is writing to the old one. After a kill, the fetched
+// file neither goes to the history nor is fetched again.
+func TestFetchedFileThatWaitsSurvivesAKill(t *testing.T) {
 	needsLinux(t, "leases")
 	t.Parallel()
 	before, after := tree{"f": noise(1, 3<<20)}, tree{"f": noise(2, 3<<20)}
@@ -50,9 +50,8 @@ func TestKilledWhileAFetchedFileWaits(t *testing.T) {
 	}
 }
 
-// TestKilledInAReadOnlyDirectory kills a node while a read-only directory is writable for a moment: its mode is no
-// user's.
-func TestKilledInAReadOnlyDirectory(t *testing.T) {
+// A node is killed while it has made a read-only directory writable for a moment.
+func TestTemporaryModeOfADirectoryIsNotPublishedAfterAKill(t *testing.T) {
 	t.Parallel()
 	base := tree{"d/f": "content"}
 	a, b := startNode(t, "a", base), startNode(t, "b", nil)

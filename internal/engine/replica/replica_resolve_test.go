@@ -30,7 +30,7 @@ func conflicted(t *testing.T, p, of, bs string) (a, b *node, copied string) {
 	return a, b, sameFolders(t, a, b).copies()[0]
 }
 
-func TestConflicts(t *testing.T) {
+func TestConflictsListsBothVersions(t *testing.T) {
 	t.Parallel()
 	long := "d/" + strings.Repeat("n", 240) + ".txt"
 	a, b, copied := conflicted(t, long, "a's\n", "b's\n")
@@ -79,7 +79,7 @@ func TestConflicts(t *testing.T) {
 	}
 }
 
-func TestResolve(t *testing.T) {
+func TestResolveKeepsTheChosenVersion(t *testing.T) {
 	level.Slow(t)
 	t.Parallel()
 	for _, row := range []struct {
@@ -152,8 +152,8 @@ func hasKept(n *node, content string) bool {
 	return false
 }
 
-// Of several copies, theirs has to be said which; mine and both are of all of them.
-func TestResolveSeveralCopies(t *testing.T) {
+// Keeping theirs needs the name of one copy. Keeping mine or both applies to all copies.
+func TestResolveWithSeveralCopiesNeedsTheNameOfTheirs(t *testing.T) {
 	t.Parallel()
 	a, b, first := conflicted(t, "f.txt", "a's", "b's")
 	tag := strings.TrimSuffix(strings.TrimPrefix(first, "f"), ".txt")
@@ -170,7 +170,7 @@ func TestResolveSeveralCopies(t *testing.T) {
 	holds(t, tree{"other": "o", "f.txt": "b's", done.Copies[0].Now: "a's", done.Copies[1].Now: "a third"}, a, b)
 }
 
-func TestResolveMerged(t *testing.T) {
+func TestResolveMergedAcceptsOnlyAMergeOfTheCurrentVersions(t *testing.T) {
 	t.Parallel()
 	a, b, copied := conflicted(t, "f", "a's", "b's")
 	b.chmod("f", 0o755)
@@ -200,8 +200,8 @@ func TestResolveMerged(t *testing.T) {
 	}
 }
 
-// What fails half-way is taken back; a crash half-way leaves both.
-func TestResolveHalfWay(t *testing.T) {
+// A resolution that fails halfway is undone, and a crash halfway leaves both versions.
+func TestInterruptedResolutionLosesNoVersion(t *testing.T) {
 	t.Parallel()
 	a, b, copied := conflicted(t, "f", "a's", "b's")
 	want := tree{"other": "o", "f": "b's", copied: "a's"}
@@ -232,8 +232,8 @@ func TestResolveHalfWay(t *testing.T) {
 	holds(t, tree{"other": "o", "f": "a's"}, a, b)
 }
 
-// TestResolveBesideABurst ends conflicts right after a burst that is held: each is one decision, and goes out at once.
-func TestResolveBesideABurst(t *testing.T) {
+// Conflicts are resolved right after a burst is held. Each resolution is a user's decision, and is published at once.
+func TestResolutionsAreNotHeldWithABurst(t *testing.T) {
 	level.Slow(t)
 	t.Parallel()
 	for _, keep := range []control.Keep{control.KeepMine, control.KeepTheirs, control.KeepBoth} {

@@ -29,7 +29,7 @@ func (n *node) state() (h merkle.Hash) {
 	return h
 }
 
-// ruin does to installed all that a command can do, and writes in place.
+// ruin makes every kind of change that a command can make to the installed files, including writes in place.
 func (n *node) ruin() {
 	n.t.Helper()
 	n.write(ignore.Name, "/share\n") // of what is there
@@ -46,8 +46,8 @@ func (n *node) ruin() {
 	}
 }
 
-// TestUndo undoes all that a command did: nobody has seen any of it, and the history has what it wrote.
-func TestUndo(t *testing.T) {
+// No peer sees any of it, and the history has what the command wrote.
+func TestUndoRevertsAllThatACommandDid(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", installed), startNode(t, "b", nil)
 	connect(a, b)
@@ -80,9 +80,8 @@ func (n *node) awaitRead() {
 	}
 }
 
-// TestUndoableIsOfferedToNobody has a command write a long file: peers do not fetch it before it is let out, as they do
-// of others.
-func TestUndoableIsOfferedToNobody(t *testing.T) {
+// Peers normally begin to fetch a large file before it is published. They must not if it may still be undone.
+func TestFileOfAnUndoableCommandIsNotOffered(t *testing.T) {
 	t.Parallel()
 	a, b := newNode(t, "a", tree{"f": "before"}), startNode(t, "b", nil)
 	a.tune = func(r *Replica) { r.blocks.OfferPause = 0 }

@@ -56,8 +56,8 @@ var (
 	pay      = many{"from": "60", "to": "40", "log/1": "paid 40", "draft": ""}
 )
 
-// TestPutTogether changes several files as one: if one is not as is wanted, none; and a peer has all in one moment.
-func TestPutTogether(t *testing.T) {
+// If one file fails its condition, none is changed. A peer gets all of them at once.
+func TestPutTogetherChangesAllFilesOrNone(t *testing.T) {
 	t.Parallel()
 	a, b := newNode(t, "a", accounts), startNode(t, "b", nil)
 	withLocks(a)
@@ -90,8 +90,8 @@ func TestPutTogether(t *testing.T) {
 
 func (n *node) entryHash(p string) string { return n.entry(p).Content.String() }
 
-// TestPutTogetherOrNot fails each step once: all that was done until then is taken back, also for a later start.
-func TestPutTogetherOrNot(t *testing.T) {
+// Each step fails once. The earlier steps are undone, and a later start does not repeat them.
+func TestFailedPutTogetherIsUndone(t *testing.T) {
 	t.Parallel()
 	for _, label := range []safefs.Label{"apply.swap", "apply.new", "apply.away"} {
 		t.Run(string(label), func(t *testing.T) {
@@ -115,7 +115,7 @@ func TestPutTogetherOrNot(t *testing.T) {
 	}
 }
 
-// TestPutTogetherSurvivesAKill kills the node at each step: its next run has all or nothing.
+// The node is killed at each step. Its next run has all changes or none.
 func TestPutTogetherSurvivesAKill(t *testing.T) {
 	level.Slow(t)
 	t.Parallel()

@@ -26,8 +26,7 @@ func (h hangs) List(path string, content merkle.Hash) (merkle.BlockList, error) 
 	return nil, err
 }
 
-// TestPeerWhoseDiskHangs has a peer announce a file, and then not answer who asks for it: it is had from another.
-func TestPeerWhoseDiskHangs(t *testing.T) {
+func TestFileComesFromAnotherPeerIfItsAnnouncerHangs(t *testing.T) {
 	level.E2E(t)
 	for name, size := range map[string]int{"one block": 20 << 10, "long": 4 << 20, "long, without a list": 12 << 20} {
 		t.Run(name, func(t *testing.T) {

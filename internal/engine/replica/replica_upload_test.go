@@ -55,8 +55,8 @@ func (n *node) put(q control.FilePut, content string) (v control.FileVersion, cr
 	return n.replica().PutReceived(n.t.Context(), w, q, a.Grant.Token)
 }
 
-// A node is killed the moment that a put was answered: what was put is what is synced after the restart, and no edit of
-// somebody.
+// The node is killed as soon as it has answered a put. After the restart the file is the synced version, and no local
+// edit.
 func TestPutSurvivesAKill(t *testing.T) {
 	t.Parallel()
 	a := newNode(t, "a", tree{"f": "old"})
@@ -83,7 +83,7 @@ func TestPutSurvivesAKill(t *testing.T) {
 	}
 }
 
-// A put asks the peers for all they know, and what they say counts once they are met.
+// A put asks the peers for their versions, and takes those into account once the peers are connected.
 func TestPutAsksThePeers(t *testing.T) {
 	a, b := newNode(t, "a", tree{"f": "old"}), startNode(t, "b", nil)
 	withLocks(a)
