@@ -79,7 +79,7 @@ func findState(ctx context.Context, c *call) (string, error) {
 		return "", err
 	}
 	defer client.Close()
-	p, err := client.Audit(ctx)
+	p, err := control.FlushAudit(ctx, client)
 	if err == nil && p.Unwritten > 0 {
 		fmt.Fprintf(c.Err, "resonate: %s could not be written yet: %s\n", display.Count(p.Unwritten, "record", "records"), display.Text(p.Cause))
 	}

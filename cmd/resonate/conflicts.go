@@ -100,7 +100,7 @@ type conflictCall struct {
 }
 
 func (q conflictCall) list(ctx context.Context) error {
-	list, err := q.client.Conflicts(ctx, q.path)
+	list, err := control.ListConflicts(ctx, q.client, q.path)
 	if err != nil {
 		return err
 	}
@@ -108,7 +108,7 @@ func (q conflictCall) list(ctx context.Context) error {
 }
 
 func (q conflictCall) show(ctx context.Context) error {
-	one, err := q.client.Conflict(ctx, q.path)
+	one, err := control.GetConflict(ctx, q.client, q.path)
 	if err != nil {
 		return err
 	}
@@ -118,17 +118,17 @@ func (q conflictCall) show(ctx context.Context) error {
 // diff prints the exact bytes to a file or a pipe, as patch needs them, and escapes control characters for a terminal.
 func (q conflictCall) diff(ctx context.Context) error {
 	if !terminal.Is(q.Out) {
-		return q.client.ConflictDiff(ctx, q.path, q.Out)
+		return control.ConflictDiff(ctx, q.client, q.path, q.Out)
 	}
 	var diff strings.Builder
-	err := q.client.ConflictDiff(ctx, q.path, &diff)
+	err := control.ConflictDiff(ctx, q.client, q.path, &diff)
 	_, writeErr := io.WriteString(q.Out, display.Lines(diff.String()))
 	return cmp.Or(err, writeErr)
 }
 
 // resolve resolves the conflict of a file, or all conflicts below a directory.
 func (q conflictCall) resolve(ctx context.Context, keep control.Keep) error {
-	one, err := q.client.Conflict(ctx, q.path)
+	one, err := control.GetConflict(ctx, q.client, q.path)
 	meansContents := one.Split != nil && one.Split.Directory && keep != control.KeepBoth
 	if errors.Is(err, control.ErrNotFound) || meansContents {
 		return q.resolveAll(ctx, keep)
@@ -149,7 +149,7 @@ func (q conflictCall) resolve(ctx context.Context, keep control.Keep) error {
 
 // resolveAll resolves every conflict below a directory. It reports those that it cannot resolve, and continues.
 func (q conflictCall) resolveAll(ctx context.Context, keep control.Keep) error {
-	list, err := q.client.Conflicts(ctx, q.path)
+	list, err := control.ListConflicts(ctx, q.client, q.path)
 	if err != nil || len(list) == 0 {
 		return cmp.Or(err, control.ErrNotFound)
 	}

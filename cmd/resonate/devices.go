@@ -88,7 +88,7 @@ func addDevice(ctx context.Context, c *call, q control.DeviceRequest, dir, keyFi
 		if err := c.settleGitignore(ctx, c.dir, true); err != nil {
 			return err
 		}
-		made, err := client.AddDevice(ctx, q)
+		made, err := control.AddDevice(ctx, client, q)
 		if err != nil {
 			return err
 		}

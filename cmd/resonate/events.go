@@ -63,7 +63,7 @@ func printEvents(ctx context.Context, c *call, client *control.Client, since tim
 // reportMissed reports the events between two times from the audit log. It adds the current locks, because the log has
 // only those of its own node.
 func reportMissed(ctx context.Context, client *control.Client, since, until time.Time, report func(control.Event) error) error {
-	place, err := client.Audit(ctx)
+	place, err := control.FlushAudit(ctx, client)
 	if err != nil {
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"resonate/internal/control"
 	"resonate/internal/folder/audit"
 	"resonate/internal/test/safety"
 	"resonate/merkle"
@@ -204,7 +205,7 @@ type accepted struct {
 // checkAccepted checks that a node has accepted the versions of a path in the order in which their authors had its
 // lock, each time that it ran: so all nodes have had them in one order.
 func (p *lockPlay) checkAccepted(d *daemon, path string) {
-	place, err := d.client.Audit(context.Background())
+	place, err := control.FlushAudit(context.Background(), d.client)
 	if err != nil {
 		p.t.Fatal(err)
 	}

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"resonate/internal/control"
 )
 
 // colleagues returns two daemons that have not run yet.
@@ -81,7 +83,7 @@ func TestFilesOnDemandOnDesktop(t *testing.T) {
 	pins := func(want string) {
 		t.Helper()
 		c.until(time.Minute, func() error {
-			if got, err := bob.locks().Pinned(t.Context()); err != nil || strings.Join(got, " ") != want {
+			if got, err := control.ListPins(t.Context(), bob.locks()); err != nil || strings.Join(got, " ") != want {
 				return errors.Join(err, errors.New("the pins are: "+strings.Join(got, " ")))
 			}
 			return nil

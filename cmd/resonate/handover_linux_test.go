@@ -8,6 +8,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"resonate/internal/control"
 )
 
 // handOverRounds is how often the voter of a run with two nodes stops or pauses.
@@ -73,7 +75,7 @@ func (p *lockPlay) handOver(i int, disruption string) {
 			d.start(envLocks + "=" + clusterLocks)
 		}
 	}
-	if _, err := giver.locks().Resume(p.t.Context()); err != nil {
+	if _, err := control.Resume(p.t.Context(), giver.locks()); err != nil {
 		p.t.Errorf("resume %s: %v", giver.name, err)
 	}
 }
@@ -91,7 +93,7 @@ func (p *lockPlay) leave(d *daemon, pauses bool) <-chan struct{} {
 		defer close(done)
 		ctx, cancel := context.WithTimeout(context.Background(), askFor)
 		defer cancel()
-		_, _ = client.Pause(ctx, 0) // it may be killed meanwhile
+		_, _ = control.Pause(ctx, client, 0) // it may be killed meanwhile
 	}()
 	return done
 }

@@ -38,14 +38,14 @@ sends them. "revert" gets the previous files back from another machine. Without 
 					return c.usage("want list, approve or revert, not " + display.Name(operands[0]))
 				}
 				return c.withPaths(ctx, rest, func(paths []string, client *control.Client) error {
-					settle, done := client.Approve, "approved"
+					settle, done := control.Approve, "approved"
 					switch verb {
 					case "list":
 						return listHeld(ctx, c, client, paths)
 					case "revert":
-						settle, done = client.Revert, "reverting"
+						settle, done = control.Revert, "reverting"
 					}
-					n, err := settle(ctx, paths)
+					n, err := settle(ctx, client, paths)
 					if err != nil {
 						return err
 					}
@@ -90,7 +90,7 @@ func carriedAdvice(top string) string { return "resonate sync FOLDER -peer " + d
 
 // listHeld prints the held changes at and below the given paths, or all.
 func listHeld(ctx context.Context, c *call, client *control.Client, paths []string) error {
-	all, err := client.Held(ctx)
+	all, err := control.ListHeld(ctx, client)
 	if err != nil {
 		return err
 	}

@@ -34,11 +34,11 @@ its time to resonate restore -at. For a file named list, run resonate history li
 			return func(ctx context.Context, operands []string) error {
 				_, operands = c.verb(operands)
 				return c.withPath(ctx, operands, func(path string, client *control.Client) error {
-					list := client.AllHistory
+					list := control.ListAllHistory
 					if *local {
-						list = client.OwnHistory
+						list = control.OwnHistory
 					}
-					all, err := list(ctx, path)
+					all, err := list(ctx, client, path)
 					if err != nil {
 						return err
 					}

@@ -97,7 +97,7 @@ func addHook(c *call, state string, h hooks.Hook) (err error) {
 
 // announceHook has the daemon read the hooks, and prints what was done with one of them.
 func announceHook(ctx context.Context, c *call, done, name string) error {
-	err := locate.WithDaemon(ctx, c.dir, func(client *control.Client) error { return client.ReloadHooks(ctx) })
+	err := locate.WithDaemon(ctx, c.dir, func(client *control.Client) error { return control.ReloadHooks(ctx, client) })
 	if err != nil && !errors.Is(err, control.ErrNoDaemon) {
 		return err
 	}

@@ -263,7 +263,7 @@ func (i inviteRun) cancel(ctx context.Context, id string) error {
 	err := i.withDaemon(ctx, func(client *control.Client) error {
 		st, err := client.Status(ctx)
 		if err = cmp.Or(err, check(st.Invitations)); err == nil {
-			done, err = client.CancelInvitation(ctx, id)
+			done, err = control.CancelInvitation(ctx, client, id)
 		}
 		return err
 	})

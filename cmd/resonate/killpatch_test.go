@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"resonate/internal/control"
 	"resonate/internal/folder/historydir"
 	"resonate/internal/test/safety"
 )
@@ -52,13 +53,13 @@ func playPatch(t *testing.T, env ...string) string {
 	if p.must(err); bytes.Contains(log, []byte("msg=published")) {
 		t.Errorf("the receiver published what it had received:\n%s", b.lastLines(30))
 	}
-	versions, err := b.client.History(t.Context(), "image")
+	versions, err := control.ListHistory(t.Context(), b.client, "image")
 	if p.must(err); len(versions) < 2 {
 		safety.Fatalf(t, "the history has %v, want two versions", versions)
 	}
 	p.must(os.Truncate(b.dir+"/image", 0)) // the history rests on nothing in the folder
 	for at, want := range map[time.Time][]byte{kept.Add(-time.Second): first, versions[0].Time: second} {
-		_, err := b.client.Restore(t.Context(), "image", at)
+		_, err := control.Restore(t.Context(), b.client, control.RestoreTarget{Path: "image", At: at})
 		got, _ := os.ReadFile(b.dir + "/image")
 		if err != nil || !bytes.Equal(got, want) {
 			safety.Errorf(t, "the version of %v is not restored as it was (%v)", at, err)

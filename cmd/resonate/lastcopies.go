@@ -13,7 +13,7 @@ import (
 func askLastCopies(ctx context.Context, client *control.Client, node string) (control.LastCopies, error) {
 	ctx, cancel := context.WithTimeout(ctx, display.LastCopyTimeout)
 	defer cancel()
-	return client.LastCopies(ctx, node)
+	return control.GetLastCopies(ctx, client, node)
 }
 
 // confirmLastCopies prints the warning in last, which may be nil. On a terminal it then asks, unless yes is set.

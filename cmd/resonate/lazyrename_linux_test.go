@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"resonate/internal/control"
 	"resonate/internal/test/level"
 	"resonate/internal/test/safety"
 )
@@ -30,13 +31,13 @@ func TestLazyRenamesAsOnADisk(t *testing.T) {
 	lazy.mustPrint("a", "mkdir 2025; mv -T inbox 2025; test ! -e inbox && ls 2025")
 	lazy.mustPrint("a b", "! mv new/album old/ 2>/dev/null && echo $(ls new/album) $(ls old/album)")
 	lazy.mustPrint("elsewhere", "mv one two; test -e '"+filepath.Join(lazy.dir, "two")+"' || echo elsewhere")
-	if _, err := lazy.client.Pin(t.Context(), []string{"trip"}); err != nil {
+	if _, err := control.Pin(t.Context(), lazy.client, []string{"trip"}); err != nil {
 		t.Fatal(err)
 	}
 	c.settled()
 	lazy.mustPrint("", "mv trip journey")
 	c.settled()
-	if pins, err := lazy.client.Pinned(t.Context()); err != nil || len(pins) != 1 || pins[0] != "journey" {
+	if pins, err := control.ListPins(t.Context(), lazy.client); err != nil || len(pins) != 1 || pins[0] != "journey" {
 		t.Errorf("pinned are %q (%v), want journey", pins, err)
 	}
 	c.settled()

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"resonate/internal/control"
 	"resonate/internal/test/level"
 	"resonate/internal/test/safety"
 )
@@ -79,7 +80,7 @@ func TestLazyAttributesStay(t *testing.T) {
 	check("reading")
 	lazy.awaitFiles("d", 0)
 	check("an eviction")
-	if _, err := lazy.client.Pin(t.Context(), []string{"d"}); err != nil {
+	if _, err := control.Pin(t.Context(), lazy.client, []string{"d"}); err != nil {
 		t.Fatal(err)
 	}
 	lazy.awaitFiles("d", 4)
@@ -88,7 +89,7 @@ func TestLazyAttributesStay(t *testing.T) {
 	lazy.stop()
 	lazy.startMounted()
 	check("a restart")
-	if _, err := lazy.client.Unpin(t.Context(), []string{"d"}); err != nil {
+	if _, err := control.Unpin(t.Context(), lazy.client, []string{"d"}); err != nil {
 		t.Fatal(err)
 	}
 	lazy.awaitFiles("d", 0)
@@ -145,7 +146,7 @@ func TestLazyPrograms(t *testing.T) {
 	defer unix.Unmount(merged, unix.MNT_DETACH)
 	lazy.mustPrint("belowbelow", "cd '"+merged+"'; cat d/f d/f")
 
-	if _, err := lazy.client.Pin(t.Context(), []string{"repo/.git"}); err != nil {
+	if _, err := control.Pin(t.Context(), lazy.client, []string{"repo/.git"}); err != nil {
 		t.Fatal(err)
 	}
 	lazy.mustPrint("", "git -C repo status --short")

@@ -43,7 +43,7 @@ func leave(ctx context.Context, c *call, client *control.Client, yes bool) error
 	if err := c.confirmLastCopies(ctx, last, "Leave anyway?", yes); err != nil {
 		return err
 	}
-	err = client.Leave(ctx)
+	err = control.Leave(ctx, client)
 	unanswered := errors.Is(err, control.ErrTimeout)
 	if err != nil && !unanswered {
 		return err

@@ -164,7 +164,7 @@ func (o *handover) deliver(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, locate.AnswerTime)
 	defer cancel()
-	_ = locate.WithDaemon(ctx, o.dir, func(client *control.Client) error { return client.DialNow(ctx) }) // the command itself reports a silent daemon
+	_ = locate.WithDaemon(ctx, o.dir, func(client *control.Client) error { return control.DialNow(ctx, client) }) // the command itself reports a silent daemon
 	return nil
 }
 
@@ -198,7 +198,7 @@ func checkLogins(ctx context.Context, top string) error {
 	defer cancel()
 	var failures []error
 	err := locate.WithDaemon(ctx, top, func(client *control.Client) error {
-		err := client.DialNow(ctx)
+		err := control.DialNow(ctx, client)
 		for pending := true; pending && err == nil; {
 			var st control.Status
 			if st, err = client.Status(ctx); err != nil || st.Paused != nil {

@@ -56,7 +56,7 @@ versions.`,
 
 // lostBelow lists the versions at and below the given paths, or all.
 func lostBelow(ctx context.Context, client *control.Client, paths []string) ([]control.LostFile, error) {
-	list, err := client.Lost(ctx)
+	list, err := control.ListLost(ctx, client)
 	named := folder.Below(paths...)
 	return slices.DeleteFunc(list, func(f control.LostFile) bool { return len(paths) > 0 && !named(f.Path) }), err
 }
@@ -101,7 +101,7 @@ func acceptLost(ctx context.Context, c *call, client *control.Client, paths []st
 	if err != nil {
 		return err
 	}
-	n, err := client.AcceptLost(ctx, paths, force)
+	n, err := control.AcceptLost(ctx, client, paths, force)
 	if err != nil {
 		return err
 	}

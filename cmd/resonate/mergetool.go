@@ -19,7 +19,7 @@ import (
 
 // merge runs the user's merge tool on temporary copies of both versions, and submits the result.
 func (q conflictCall) merge(ctx context.Context, tool string) error {
-	one, err := q.client.Conflict(ctx, q.path)
+	one, err := control.GetConflict(ctx, q.client, q.path)
 	if err != nil {
 		return err
 	}
@@ -120,7 +120,7 @@ func mergeFilesIn(dir, path string) mergeFiles {
 // fetchInto writes the versions of a conflict to files. The merged file starts as a copy of mine.
 func (q conflictCall) fetchInto(ctx context.Context, files mergeFiles, one control.Conflict) error {
 	var base bytes.Buffer // small: bases are stored only for texts that can be merged
-	if err := q.client.ConflictBase(ctx, one.Copies[0].Path, &base); errors.Is(err, control.ErrNotFound) {
+	if err := control.ConflictBase(ctx, q.client, one.Copies[0].Path, &base); errors.Is(err, control.ErrNotFound) {
 		base.Reset()
 	} else if err != nil {
 		return err
@@ -137,7 +137,7 @@ func (q conflictCall) fetchInto(ctx context.Context, files mergeFiles, one contr
 		if err != nil {
 			return err
 		}
-		err = q.client.ConflictText(ctx, f.path, to)
+		err = control.ConflictText(ctx, q.client, f.path, to)
 		if err := errors.Join(err, to.Close()); err != nil {
 			return err
 		}

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"resonate/internal/control"
 	"resonate/internal/test/level"
 )
 
@@ -93,7 +94,7 @@ func sendArrivingFiles(t *testing.T, sources string, edited bool, args ...string
 	user.startMounted()
 	c.until(2*time.Minute, func() error { return grantsLocks(t.Context(), c.daemons, true) })
 	if len(args) > 0 {
-		if _, err := user.client.Pin(t.Context(), []string{""}); err != nil {
+		if _, err := control.Pin(t.Context(), user.client, []string{""}); err != nil {
 			t.Fatal(err)
 		}
 	}

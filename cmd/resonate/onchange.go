@@ -63,7 +63,7 @@ func runOnChange(ctx context.Context, c *call, client *control.Client, path stri
 	running.Go(func() {
 		for trigger.Wait(ctx) == nil {
 			err := locate.WithDaemon(ctx, c.dir, func(now *control.Client) error {
-				_, err := now.AwaitWhole(ctx, path)
+				_, err := control.AwaitWhole(ctx, now, path)
 				return err
 			})
 			if errors.Is(err, control.ErrNoDaemon) {

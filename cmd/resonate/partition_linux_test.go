@@ -236,7 +236,7 @@ func TestPartitionWritable(t *testing.T) {
 		safety.Errorf(t, "afterwards: got %q, want apart.txt merged, and of same.txt both versions", files)
 	}
 	for _, d := range p.daemons {
-		list, err := d.client.Conflicts(t.Context(), "")
+		list, err := control.ListConflicts(t.Context(), d.client, "")
 		if err != nil || len(list) != 1 || list[0].Path != "same.txt" || len(list[0].Copies) != 1 {
 			t.Errorf("conflicts of %s: got %+v, %v; want one, of same.txt", d.name, list, err)
 		}

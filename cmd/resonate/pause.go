@@ -36,7 +36,7 @@ func pauseCommand() command {
 					})
 				}
 				return c.withDaemon(ctx, func(client *control.Client) error {
-					p, err := client.Pause(ctx, time.Duration(length))
+					p, err := control.Pause(ctx, client, time.Duration(length))
 					if err != nil {
 						return err
 					}
@@ -82,7 +82,7 @@ func resumeCommand() command {
 					if err := c.handShell(ctx, c.dir, nil); err != nil {
 						return err
 					}
-					was, err := client.Resume(ctx)
+					was, err := control.Resume(ctx, client)
 					if err != nil {
 						return err
 					}

@@ -62,7 +62,7 @@ func runPeers(ctx context.Context, c *call, cluster *control.Client, verb string
 	case "forget":
 		return forgetPeer(ctx, c, cluster, operands[0], yes)
 	case "rename":
-		m, err := cluster.Rename(ctx, operands[0], operands[1])
+		m, err := control.Rename(ctx, cluster, operands[0], operands[1])
 		return printChanged(c, "renamed", changedMember{Member: m}, err)
 	case "trust":
 		if err := c.settleGitignore(ctx, c.dir, !yes); err != nil {
@@ -70,7 +70,7 @@ func runPeers(ctx context.Context, c *call, cluster *control.Client, verb string
 		}
 		return trustKeys(ctx, c, cluster, operands[0])
 	}
-	list, err := cluster.Members(ctx)
+	list, err := control.ListMembers(ctx, cluster)
 	if err != nil {
 		return err
 	}
@@ -115,7 +115,7 @@ func confirmAndForget(ctx context.Context, c *call, cluster *control.Client, nod
 	if err := c.confirmLastCopies(ctx, m.LastCopies, "Forget it anyway?", yes); err != nil {
 		return m, err
 	}
-	m.Member, err = cluster.Forget(ctx, node)
+	m.Member, err = control.Forget(ctx, cluster, node)
 	return m, err
 }
 
@@ -158,7 +158,7 @@ func trustKeys(ctx context.Context, c *call, cluster *control.Client, file strin
 	if err != nil {
 		return failure.New("read keys", err, "name a file that contains the output of resonate peers id")
 	}
-	list, err := cluster.Trust(ctx, string(textfile.Keys(text)))
+	list, err := control.Trust(ctx, cluster, string(textfile.Keys(text)))
 	if err != nil {
 		return err
 	}

@@ -28,7 +28,7 @@ func pinCommand() command {
 					if len(paths) == 0 {
 						return listPins(ctx, c, client)
 					}
-					n, err := client.Pin(ctx, paths)
+					n, err := control.Pin(ctx, client, paths)
 					if err != nil {
 						return err
 					}
@@ -56,7 +56,7 @@ func unpinCommand() command {
 					return failure.Usage{Command: "unpin", Cause: "name the path to unpin", Remedy: "list the pinned paths with: resonate pin"}
 				}
 				return c.withPaths(ctx, operands, func(paths []string, client *control.Client) error {
-					n, err := client.Unpin(ctx, paths)
+					n, err := control.Unpin(ctx, client, paths)
 					if err != nil {
 						return err
 					}
@@ -68,7 +68,7 @@ func unpinCommand() command {
 }
 
 func listPins(ctx context.Context, c *call, client *control.Client) error {
-	paths, err := client.Pinned(ctx)
+	paths, err := control.ListPins(ctx, client)
 	if err != nil {
 		return err
 	}

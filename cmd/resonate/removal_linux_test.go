@@ -173,14 +173,14 @@ func (p *lockPlay) remove(d, by *daemon, how string) error {
 	id := d.nodeID()
 	switch how {
 	case "leaves":
-		return d.locks().Leave(ctx)
+		return control.Leave(ctx, d.locks())
 	case "killed":
 		d.kill()
 	case "stopped":
 		d.freeze()
 		defer d.signal(syscall.SIGCONT)
 	}
-	m, err := by.locks().Forget(ctx, id)
+	m, err := control.Forget(ctx, by.locks(), id)
 	if m.NeedsTakeOver {
 		return fmt.Errorf("got: %s", m.Locks)
 	}

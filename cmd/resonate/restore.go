@@ -70,7 +70,7 @@ func restoreAll(ctx context.Context, c *call, client *control.Client, paths []st
 }
 
 func restoreOne(ctx context.Context, c *call, client *control.Client, path string, when time.Time) error {
-	kept, err := client.Restore(ctx, path, when)
+	kept, err := control.Restore(ctx, client, control.RestoreTarget{Path: path, At: when})
 	if failed, ok := errors.AsType[*control.RestoreError](err); ok {
 		return explainRestore(failed)
 	}

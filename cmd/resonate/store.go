@@ -126,7 +126,7 @@ type judgedStore struct {
 
 func (s *storeRun) show(ctx context.Context) error {
 	return s.folder.WithNode(ctx, s.console, func(client *control.Client) error {
-		store, err := client.Store(ctx)
+		store, err := control.GetStore(ctx, client)
 		if err != nil {
 			return err
 		}
@@ -204,7 +204,7 @@ func storeLines(s control.Store, v health.Verdict, now time.Time, line lineWrite
 func (s *storeRun) check(ctx context.Context) error {
 	var r control.StoreCheck
 	err := s.withNode(ctx, false, func(client *control.Client) (err error) {
-		r, err = client.CheckStore(ctx)
+		r, err = control.CheckStore(ctx, client)
 		return err
 	})
 	if err != nil {
@@ -222,7 +222,7 @@ func (s *storeRun) check(ctx context.Context) error {
 }
 
 func (s *storeRun) resume(ctx context.Context) error {
-	if err := s.withNode(ctx, false, func(client *control.Client) error { return client.ResumeStore(ctx) }); err != nil {
+	if err := s.withNode(ctx, false, func(client *control.Client) error { return control.ResumeStore(ctx, client) }); err != nil {
 		return fmt.Errorf("resume the store: %w", err)
 	}
 	return s.print(nil, "resumed: this machine uses the store again\n")
@@ -238,7 +238,7 @@ func (s *storeRun) remove(ctx context.Context) error {
 			return cmp.Or(err, errors.New("the store was not removed"))
 		}
 	}
-	if err := s.withNode(ctx, false, func(client *control.Client) error { return client.RemoveStore(ctx) }); err != nil {
+	if err := s.withNode(ctx, false, func(client *control.Client) error { return control.RemoveStore(ctx, client) }); err != nil {
 		return err
 	}
 	return s.print(nil, "removed the store; its objects are still there, and the recovery phrase still reads them.\n"+

@@ -113,7 +113,7 @@ func (b *storeSetup) sync(ctx context.Context, client *control.Client) (err erro
 			return fmt.Errorf("store the flags: %w", err)
 		}
 	}
-	if err = client.SyncStore(ctx); err == nil {
+	if err = control.SyncStore(ctx, client); err == nil {
 		b.status, err = client.Status(ctx)
 	}
 	return err
@@ -232,7 +232,7 @@ Another machine needs it to join. Whoever has it, and access to the store, can r
 
 func (b *storeSetup) create(ctx context.Context) error {
 	err := b.step(ctx, func(client *control.Client) (err error) {
-		if b.access.Phrase, err = client.PrepareStore(ctx, b.access); err != nil {
+		if b.access.Phrase, err = control.PrepareStore(ctx, client, b.access); err != nil {
 			b.warnOfEmptiedFile(ctx, client)
 		}
 		return err
@@ -250,7 +250,7 @@ func (b *storeSetup) create(ctx context.Context) error {
 		}
 	}
 	return b.step(ctx, func(client *control.Client) error {
-		if err := client.CreateStore(ctx, b.access); err != nil {
+		if err := control.CreateStore(ctx, client, b.access); err != nil {
 			return fmt.Errorf("no store was created, so the phrase is of no use: %w", err)
 		}
 		return b.sync(ctx, client)
@@ -297,7 +297,7 @@ func (b *storeSetup) tryJoin(ctx context.Context, merge bool) (*control.StorePre
 	var j control.StoreJoin
 	err := b.step(ctx, func(client *control.Client) (err error) {
 		before := storeAddress(ctx, client)
-		if j, err = client.JoinStore(ctx, b.access, merge); err != nil || j.Preview != nil {
+		if j, err = control.JoinStore(ctx, client, b.access, merge); err != nil || j.Preview != nil {
 			return err
 		}
 		b.moved = before != "" && before != storeAddress(ctx, client)

@@ -91,7 +91,7 @@ func checkSynced(ctx context.Context, client *control.Client, path string) error
 // everExisted reports whether path ever had a version. It reads the audit log, because the node may have dropped the
 // tombstone by the end of the wait.
 func everExisted(ctx context.Context, client *control.Client, path string) (was bool, err error) {
-	place, err := client.Audit(ctx)
+	place, err := control.FlushAudit(ctx, client)
 	if err != nil {
 		return false, err
 	}

@@ -151,7 +151,7 @@ const pastTime = 24 * time.Hour
 
 // pastChanges returns a limited number of the last day's audit records, the newest last.
 func pastChanges(ctx context.Context, client *control.Client, most int) ([]control.Event, error) {
-	place, err := client.Audit(ctx)
+	place, err := control.FlushAudit(ctx, client)
 	if err != nil {
 		return nil, err
 	}

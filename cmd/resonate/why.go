@@ -47,7 +47,7 @@ is unknown.`,
 					if err := printWhy(ctx, c, client, w); err != nil || c.asJSON {
 						return err
 					}
-					list, err := client.Conflicts(ctx, path)
+					list, err := control.ListConflicts(ctx, client, path)
 					if err == nil {
 						_, err = io.WriteString(c.Out, renderWhyConflicts(path, operands[0], list))
 					}

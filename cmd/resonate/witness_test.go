@@ -92,7 +92,7 @@ func TestWitness(t *testing.T) {
 		}
 		return nil
 	})
-	list, err := a.client.Members(t.Context())
+	list, err := control.ListMembers(t.Context(), a.client)
 	if err != nil || len(list) != 3 {
 		t.Fatalf("members: %+v, %v, want three", list, err)
 	}

@@ -1,17 +1,6 @@
 package control
 
-import (
-	"cmp"
-	"context"
-	"net/http"
-	"net/url"
-	"strconv"
-)
-
-const (
-	routeBrowse   = "/v1/browse"
-	routeOnlyHere = "/v1/only-here"
-)
+import "context"
 
 // A BrowseQuery asks for the names in a directory, or for those at any depth below it that match a search.
 type BrowseQuery struct {
@@ -42,23 +31,15 @@ type OnlyHere struct {
 	Paths []Unsent `json:"paths"` // sorted; fewer than Count if they are very many
 }
 
-// Browse calls [Daemon.Browse].
-func (c *Client) Browse(ctx context.Context, q BrowseQuery) (BrowsePage, error) {
-	return get[BrowsePage](ctx, c, routeBrowse, url.Values{
-		"path": {q.Path}, "search": {q.Search}, "offset": {strconv.Itoa(q.Offset)}, "limit": {strconv.Itoa(q.Limit)},
-	})
+func (q *BrowseQuery) fields(f *form) {
+	f.field("path", &q.Path)
+	f.field("search", &q.Search)
+	f.optional("offset", &q.Offset)
+	f.optional("limit", &q.Limit)
 }
 
-func (s *server) browseRoute(d Daemon) {
-	s.get(routeOnlyHere, without(d.OnlyHere))
-	s.get(routeBrowse, func(r *http.Request) (any, error) {
-		offset, badOffset := formNumber(r.Form, "offset", 0)
-		limit, badLimit := formNumber(r.Form, "limit", 0)
-		if err := cmp.Or(badOffset, badLimit); err != nil {
-			return nil, err
-		}
-		page, err := d.Browse(r.Context(), BrowseQuery{r.Form.Get("path"), r.Form.Get("search"), offset, limit})
-		page.Rows = notNil(page.Rows)
-		return page, err
-	})
+func (s *server) browse(ctx context.Context, q BrowseQuery) (BrowsePage, error) {
+	page, err := s.Browse(ctx, q)
+	page.Rows = notNil(page.Rows)
+	return page, err
 }

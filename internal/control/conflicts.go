@@ -122,130 +122,35 @@ type ResolvedCopy struct {
 	Now  string `json:"now,omitempty"` // its new name; "": it is in the history
 }
 
-const (
-	routeConflicts     = "/v1/conflicts"
-	routeConflict      = "/v1/conflicts/show"
-	routeConflictDiff  = "/v1/conflicts/diff"
-	routeConflictText  = "/v1/conflicts/text"
-	routeConflictBase  = "/v1/conflicts/base"
-	routeResolve       = "/v1/conflicts/resolve"
-	routeResolveMerged = "/v1/conflicts/merged"
-)
+const routeResolveMerged = "POST /v1/conflicts/merged"
 
-// ConflictDiff implements [Resolver].
-func (c *Client) ConflictDiff(ctx context.Context, path string, w io.Writer) error {
-	return c.copyFrom(ctx, http.MethodGet, routeConflictDiff, url.Values{"path": {path}}, w)
-}
-
-// ConflictText implements [Resolver].
-func (c *Client) ConflictText(ctx context.Context, path string, w io.Writer) error {
-	return c.copyFrom(ctx, http.MethodGet, routeConflictText, url.Values{"path": {path}}, w)
-}
-
-// ConflictBase implements [Resolver].
-func (c *Client) ConflictBase(ctx context.Context, path string, w io.Writer) error {
-	return c.copyFrom(ctx, http.MethodGet, routeConflictBase, url.Values{"path": {path}}, w)
-}
-
-// copyFrom makes a call, and copies the response body to w.
-func (c *Client) copyFrom(ctx context.Context, method, route string, form url.Values, w io.Writer) error {
-	resp, err := c.send(ctx, method, route, form)
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-	if _, err := io.Copy(w, resp.Body); err != nil {
-		return c.transportError(err)
-	}
-	return nil
-}
-
-// ResolveMerged implements [Resolver].
+// ResolveMerged calls [Resolver.ResolveMerged].
 func (c *Client) ResolveMerged(ctx context.Context, of Conflict, r io.Reader) (done Resolved, err error) {
 	if of.Mine == nil || len(of.Copies) != 1 {
 		return done, fmt.Errorf("merge %s: want the file and one conflict copy: %w", of.Path, ErrBadArgument)
 	}
 	theirs := of.Copies[0]
 	q := url.Values{"path": {of.Path}, "mine": {of.Mine.Hash}, "copy": {theirs.Path}, "theirs": {theirs.Hash}}
-	resp, err := c.do(ctx, http.MethodPost, routeResolveMerged+"?"+q.Encode(), "application/octet-stream", r)
+	resp, err := c.do(ctx, routeResolveMerged+"?"+q.Encode(), "application/octet-stream", r)
 	if err == nil {
 		err = c.decode(resp, &done)
 	}
 	return done, err
 }
 
-// Conflicts implements [Resolver].
-func (c *Client) Conflicts(ctx context.Context, path string) ([]Conflict, error) {
-	return get[[]Conflict](ctx, c, routeConflicts, url.Values{"path": {path}})
-}
-
-// CountConflicts implements [Resolver].
-func (c *Client) CountConflicts(ctx context.Context) (int, error) {
-	st, err := c.Status(ctx)
-	return st.Conflicts, err
-}
-
-// Conflict implements [Resolver].
-func (c *Client) Conflict(ctx context.Context, path string) (Conflict, error) {
-	return get[Conflict](ctx, c, routeConflict, url.Values{"path": {path}})
-}
-
-// Resolve implements [Resolver].
-func (c *Client) Resolve(ctx context.Context, path string, keep Keep) (Resolved, error) {
-	return post[Resolved](ctx, c, routeResolve, url.Values{"path": {path}, "keep": {string(keep)}})
-}
-
-// resolverRoutes adds the calls of a Resolver.
-func (s *server) resolverRoutes(d Resolver) {
-	s.get(routeConflicts, with("path", d.Conflicts))
-	s.get(routeConflict, with("path", d.Conflict))
-	s.post(routeResolve, func(r *http.Request) (any, error) {
-		switch keep := Keep(r.Form.Get("keep")); keep {
-		case KeepMine, KeepTheirs, KeepBoth, KeepNewer:
-			return d.Resolve(r.Context(), r.Form.Get("path"), keep)
-		default:
-			return nil, fmt.Errorf("read keep %q: want mine, theirs, newer or both: %w", keep, ErrBadArgument)
-		}
-	})
-	s.mux.HandleFunc("GET "+routeConflictDiff, s.bytes(d.ConflictDiff))
-	s.mux.HandleFunc("GET "+routeConflictText, s.bytes(d.ConflictText))
-	s.mux.HandleFunc("GET "+routeConflictBase, s.bytes(d.ConflictBase))
-	s.mux.HandleFunc("POST "+routeResolveMerged, func(w http.ResponseWriter, r *http.Request) {
-		body := r.Body // taken before answer limits its size: it is streamed to the disk
-		s.answer(func(r *http.Request) (any, error) {
-			of := Conflict{Path: r.Form.Get("path"), Mine: &ConflictVersion{Path: r.Form.Get("path"), Hash: r.Form.Get("mine")}}
-			of.Copies = []ConflictVersion{{Path: r.Form.Get("copy"), Hash: r.Form.Get("theirs")}}
-			return d.ResolveMerged(r.Context(), of, body)
-		})(w, r)
+func (s *server) resolveMerged(w http.ResponseWriter, r *http.Request) {
+	body := r.Body // taken before answer limits its size: it is streamed to the disk
+	s.answer(w, r, func(f *form) (any, error) {
+		of := Conflict{Path: f.Get("path"), Mine: &ConflictVersion{Path: f.Get("path"), Hash: f.Get("mine")}}
+		of.Copies = []ConflictVersion{{Path: f.Get("copy"), Hash: f.Get("theirs")}}
+		return s.ResolveMerged(r.Context(), of, body)
 	})
 }
 
-// bytes returns the handler of a call that takes "path" and responds with raw bytes. An error after the first byte can
-// only truncate the response.
-func (s *server) bytes(do func(ctx context.Context, path string, w io.Writer) error) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		begun := &answerWriter{w: w}
-		err := do(r.Context(), r.URL.Query().Get("path"), begun)
-		switch {
-		case err == nil:
-		case begun.written:
-			panic(http.ErrAbortHandler) // aborts the response
-		default:
-			s.answer(func(*http.Request) (any, error) { return nil, err })(w, r)
-		}
+func (s *server) resolve(ctx context.Context, path string, keep Keep) (Resolved, error) {
+	switch keep {
+	case KeepMine, KeepTheirs, KeepBoth, KeepNewer:
+		return s.Resolve(ctx, path, keep)
 	}
-}
-
-// An answerWriter records whether a response has started.
-type answerWriter struct {
-	w       http.ResponseWriter
-	written bool
-}
-
-func (a *answerWriter) Write(p []byte) (int, error) {
-	if !a.written {
-		a.w.Header().Set("Content-Type", "application/octet-stream")
-		a.written = true
-	}
-	return a.w.Write(p)
+	return Resolved{}, fmt.Errorf("read keep %q: want mine, theirs, newer or both: %w", keep, ErrBadArgument)
 }

@@ -75,10 +75,10 @@ func TestConflictsRoundTrip(t *testing.T) {
 	}
 	c := start(t, socketName(t), f)
 	ctx := t.Context()
-	if got, err := c.Conflicts(ctx, "d\xc3"); err != nil || !reflect.DeepEqual(got, f.conflicts) {
+	if got, err := ListConflicts(ctx, c, "d\xc3"); err != nil || !reflect.DeepEqual(got, f.conflicts) {
 		t.Errorf("conflicts: got %+v, %v", got, err)
 	}
-	if got, err := c.Conflict(ctx, "d\xc3"); err != nil || !reflect.DeepEqual(got, f.conflicts[0]) {
+	if got, err := GetConflict(ctx, c, "d\xc3"); err != nil || !reflect.DeepEqual(got, f.conflicts[0]) {
 		t.Errorf("conflict: got %+v, %v", got, err)
 	}
 	if got, err := c.Resolve(ctx, "d\xc3", KeepBoth); err != nil || !reflect.DeepEqual(got, f.resolved) {
@@ -90,10 +90,10 @@ func TestConflictsRoundTrip(t *testing.T) {
 	}
 	want := bytes.Clone(f.text)
 	var out bytes.Buffer
-	if err := c.ConflictText(ctx, "d\xc3", &out); err != nil || !bytes.Equal(out.Bytes(), want) {
+	if err := ConflictText(ctx, c, "d\xc3", &out); err != nil || !bytes.Equal(out.Bytes(), want) {
 		t.Errorf("text: got %d bytes, %v, want %d", out.Len(), err, len(want))
 	}
-	if err := c.ConflictDiff(ctx, "d\xc3", &out); err != nil || out.Len() != len(want) {
+	if err := ConflictDiff(ctx, c, "d\xc3", &out); err != nil || out.Len() != len(want) {
 		t.Errorf("an empty diff: got %d bytes more, %v", out.Len()-len(want), err)
 	}
 	asked := []string{`conflicts "d\xc3"`, `conflict "d\xc3"`, `resolve "d\xc3" both`,
@@ -109,11 +109,11 @@ func TestConflictsErrors(t *testing.T) {
 	ctx := t.Context()
 	of := Conflict{Path: "f", Mine: &ConflictVersion{}, Copies: []ConflictVersion{{}}}
 	for name, do := range map[string]func() error{
-		"conflicts":      func() error { _, err := c.Conflicts(ctx, "f"); return err },
-		"conflict":       func() error { _, err := c.Conflict(ctx, "f"); return err },
-		"diff":           func() error { return c.ConflictDiff(ctx, "f", io.Discard) },
-		"text":           func() error { return c.ConflictText(ctx, "f", io.Discard) },
-		"base":           func() error { return c.ConflictBase(ctx, "f", io.Discard) },
+		"conflicts":      func() error { _, err := ListConflicts(ctx, c, "f"); return err },
+		"conflict":       func() error { _, err := GetConflict(ctx, c, "f"); return err },
+		"diff":           func() error { return ConflictDiff(ctx, c, "f", io.Discard) },
+		"text":           func() error { return ConflictText(ctx, c, "f", io.Discard) },
+		"base":           func() error { return ConflictBase(ctx, c, "f", io.Discard) },
 		"resolve":        func() error { _, err := c.Resolve(ctx, "f", KeepMine); return err },
 		"resolve merged": func() error { _, err := c.ResolveMerged(ctx, of, strings.NewReader("")); return err },
 	} {
@@ -129,7 +129,7 @@ func TestConflictsErrors(t *testing.T) {
 		t.Errorf("merged of nothing: got %v, want ErrBadArgument", err)
 	}
 	f.text = bytes.Repeat([]byte("x"), 1<<20) // it fails when much of it is out
-	if err := c.ConflictText(ctx, "f", io.Discard); err == nil || errors.Is(err, ErrNotFound) {
+	if err := ConflictText(ctx, c, "f", io.Discard); err == nil || errors.Is(err, ErrNotFound) {
 		t.Errorf("text that breaks off: got %v, want an error", err)
 	}
 }

@@ -15,8 +15,8 @@ import (
 
 // The calls whose connection carries SSH once they are answered.
 const (
-	routeConnect     = "/v1/connect"
-	routeOfferStream = "/v1/offers/connect"
+	routeConnect        = "POST /v1/connect"
+	routeConnectOffered = "POST /v1/offers/connect"
 )
 
 // A Connection is one that has arrived in another process, and is meant for the daemon's node.
@@ -26,28 +26,26 @@ type Connection struct {
 	Remote netip.AddrPort // zero if unknown
 }
 
-// connectRoutes adds the calls that pass on a connection. connect takes "node", "local" and "remote"; the other one
-// "peer".
-func (s *server) connectRoutes(c Cluster) {
-	s.upgrade(routeConnect, func(r *http.Request) (func(net.Conn), error) {
-		q, conn := r.URL.Query(), Connection{}
-		conn.Node = q.Get("node")
-		if err := errors.Join(conn.Local.UnmarshalText([]byte(q.Get("local"))), conn.Remote.UnmarshalText([]byte(q.Get("remote")))); err != nil {
-			return nil, fmt.Errorf("read address: %w: %w", err, ErrBadArgument)
-		}
-		return c.TakeConnection(conn)
-	})
-	s.upgrade(routeOfferStream, func(r *http.Request) (func(net.Conn), error) {
-		return c.CarryConnection(r.Context(), r.URL.Query().Get("peer"))
-	})
+func (s *server) connect(_ context.Context, query url.Values) (func(net.Conn), error) {
+	c, f := Connection{Node: query.Get("node")}, form{Values: query, reading: true}
+	f.field("local", &c.Local)
+	f.field("remote", &c.Remote)
+	if f.err != nil {
+		return nil, fmt.Errorf("read address: %w: %w", f.err, ErrBadArgument)
+	}
+	return s.TakeConnection(c)
+}
+
+func (s *server) connectOffered(ctx context.Context, query url.Values) (func(net.Conn), error) {
+	return s.CarryConnection(ctx, query.Get("peer"))
 }
 
 // upgrade adds a call that takes over its connection, unless prepare fails.
-func (s *server) upgrade(route string, prepare func(*http.Request) (func(net.Conn), error)) {
-	s.mux.HandleFunc("POST "+route, func(w http.ResponseWriter, r *http.Request) {
-		serve, err := prepare(r)
+func (s *server) upgrade(route string, prepare func(context.Context, url.Values) (func(net.Conn), error)) {
+	s.mux.HandleFunc(route, func(w http.ResponseWriter, r *http.Request) {
+		serve, err := prepare(r.Context(), r.URL.Query())
 		if err != nil {
-			s.answer(func(*http.Request) (any, error) { return nil, err })(w, r)
+			s.fail(w, r, err)
 			return
 		}
 		conn, _, err := http.NewResponseController(w).Hijack() // the client sends nothing before the answer
@@ -75,7 +73,7 @@ func (c *Client) Connect(ctx context.Context, conn Connection) (net.Conn, error)
 // ConnectOffered returns a connection that leads, inside the daemon's session with peer, to the folders that this peer
 // has offered. See [Cluster.CarryConnection].
 func (c *Client) ConnectOffered(ctx context.Context, peer string) (net.Conn, error) {
-	return upgraded(ctx, c.socket, routeOfferStream, url.Values{"peer": {peer}})
+	return upgraded(ctx, c.socket, routeConnectOffered, url.Values{"peer": {peer}})
 }
 
 // upgraded makes a call that takes over its connection, and returns that.
@@ -86,7 +84,7 @@ func upgraded(ctx context.Context, socket, route string, query url.Values) (net.
 	}
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
 	rest := bufio.NewReader(conn)
-	_, err = fmt.Fprintf(conn, "POST %s?%s HTTP/1.1\r\nHost: resonate\r\nConnection: Upgrade\r\nUpgrade: ssh\r\n\r\n", route, query.Encode())
+	_, err = fmt.Fprintf(conn, "%s?%s HTTP/1.1\r\nHost: resonate\r\nConnection: Upgrade\r\nUpgrade: ssh\r\n\r\n", route, query.Encode())
 	if err == nil {
 		err = readUpgrade(rest)
 	}

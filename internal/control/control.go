@@ -1,6 +1,6 @@
 // Package control is the local API of a running daemon: HTTP with JSON, over a unix socket that only the daemon's user
-// can open. The daemon passes its [Services] to [Serve]. A command calls [Dial], and gets a [Client] that has
-// methods of the same names. The package's errors keep their identity across the socket.
+// can open. The daemon passes its [Services] to [Serve]. A command gets a [Client] from [Dial], and passes it
+// to the calls, which calls.go lists. The package's errors keep their identity across the socket.
 //
 // The API is versioned in its paths (/v1/...). Parameters are form values, because file names are bytes and JSON
 // strings are not. Responses are JSON with snake_case names. A path that JSON cannot represent is also in

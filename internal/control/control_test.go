@@ -231,22 +231,22 @@ func TestRoundTrip(t *testing.T) {
 	if got, err := c.Status(ctx); err != nil || !reflect.DeepEqual(got, f.status) {
 		t.Errorf("Status: got %+v, %v\nwant %+v", got, err, f.status)
 	}
-	if got, err := c.History(ctx, "n\xc3.txt"); err != nil || !reflect.DeepEqual(got, f.kept) {
+	if got, err := ListHistory(ctx, c, "n\xc3.txt"); err != nil || !reflect.DeepEqual(got, f.kept) {
 		t.Errorf("History: got %+v, %v, want %+v", got, err, f.kept)
 	}
-	if got, err := c.Restore(ctx, "n\xc3.txt", at); err != nil || got.HistoryVersion != f.kept[0] {
+	if got, err := Restore(ctx, c, RestoreTarget{Path: "n\xc3.txt", At: at}); err != nil || got.HistoryVersion != f.kept[0] {
 		t.Errorf("Restore: got %+v, %v, want %+v", got, err, f.kept[0])
 	}
-	if _, err := c.Restore(ctx, "a b/&=?", time.Time{}); err != nil {
+	if _, err := Restore(ctx, c, RestoreTarget{Path: "a b/&=?"}); err != nil {
 		t.Errorf("Restore of the newest: %v", err)
 	}
-	if got, err := c.Held(ctx); err != nil || !reflect.DeepEqual(got, f.held) {
+	if got, err := ListHeld(ctx, c); err != nil || !reflect.DeepEqual(got, f.held) {
 		t.Errorf("Held: got %+v, %v, want %+v", got, err, f.held)
 	}
-	if got, err := c.Approve(ctx, []string{"x", "y\xff"}); err != nil || got != 2 {
+	if got, err := Approve(ctx, c, []string{"x", "y\xff"}); err != nil || got != 2 {
 		t.Errorf("Approve: got %d, %v, want 2", got, err)
 	}
-	if got, err := c.Revert(ctx, nil); err != nil || got != 0 {
+	if got, err := Revert(ctx, c, nil); err != nil || got != 0 {
 		t.Errorf("Revert: got %d, %v, want 0", got, err)
 	}
 	if got, err := c.Ignored(ctx); err != nil || !reflect.DeepEqual(got, f.patterns) {
@@ -258,10 +258,10 @@ func TestRoundTrip(t *testing.T) {
 	if got, err := c.Unignore(ctx, []string{"x"}); err != nil || got != 1 {
 		t.Errorf("Unignore: got %d, %v, want 1", got, err)
 	}
-	if got, err := c.Pause(ctx, 90*time.Second); err != nil || !reflect.DeepEqual(got, f.paused) {
+	if got, err := Pause(ctx, c, 90*time.Second); err != nil || !reflect.DeepEqual(got, f.paused) {
 		t.Errorf("Pause: got %+v, %v, want %+v", got, err, f.paused)
 	}
-	if got, err := c.Resume(ctx); err != nil || !got {
+	if got, err := Resume(ctx, c); err != nil || !got {
 		t.Errorf("Resume: got %v, %v, want that it was paused", got, err)
 	}
 	if err := c.Wait(ctx, "d"); err != nil {
@@ -280,7 +280,7 @@ func TestRoundTrip(t *testing.T) {
 func TestEmptyListsAreNotNull(t *testing.T) {
 	socket := socketName(t)
 	c := start(t, socket, &fake{})
-	for _, route := range []string{routeStatus, routeHistory, routeHeld, routeIgnored} {
+	for _, route := range []string{"/v1/status", "/v1/history", "/v1/held", "/v1/ignore"} {
 		resp, err := c.http.Get("http://resonate" + route)
 		if err != nil {
 			t.Fatal(err)
@@ -298,7 +298,7 @@ func TestErrorsSurvive(t *testing.T) {
 	c := start(t, socketName(t), f)
 	for _, sent := range []error{ErrNotFound, ErrTimeout, ErrBadArgument, ErrPaused, errors.New("disk is full")} {
 		f.err = fmt.Errorf("restore a.txt: %w", sent)
-		_, err := c.Restore(t.Context(), "a.txt", time.Time{})
+		_, err := Restore(t.Context(), c, RestoreTarget{Path: "a.txt"})
 		if err == nil || err.Error() != ErrorText(f.err) {
 			t.Errorf("%v: got %q, want the daemon's words %q", sent, err, f.err)
 		}
@@ -375,13 +375,13 @@ func TestMalformedRequests(t *testing.T) {
 		want                      int
 	}{
 		{"no such call", "GET", "/v1/none", "", 404},
-		{"wrong method", "GET", routeApprove, "", 405},
-		{"restore of nothing", "POST", routeRestore, "", 400},
-		{"bad time", "POST", routeRestore, "path=a&at=noon", 400},
-		{"bad timeout", "POST", routeWait, "timeout=soon", 400},
-		{"bad escape", "POST", routeWait, "path=%zz", 400},
-		{"too large", "POST", routeApprove, "path=" + strings.Repeat("x", maxBodyBytes), 400},
-		{"long header", "GET", routeHistory + "?path=" + strings.Repeat("x", 4*maxHeaderBytes), "", 431},
+		{"wrong method", "GET", "/v1/held/approve", "", 405},
+		{"restore of nothing", "POST", "/v1/history/restore", "", 400},
+		{"bad time", "POST", "/v1/history/restore", "path=a&at=noon", 400},
+		{"bad timeout", "POST", "/v1/wait", "timeout=soon", 400},
+		{"bad escape", "POST", "/v1/wait", "path=%zz", 400},
+		{"too large", "POST", "/v1/held/approve", "path=" + strings.Repeat("x", maxBodyBytes), 400},
+		{"long header", "GET", "/v1/history?path=" + strings.Repeat("x", 4*maxHeaderBytes), "", 431},
 	}
 	for _, row := range rows {
 		req, _ := http.NewRequestWithContext(t.Context(), row.method, "http://resonate"+row.route, strings.NewReader(row.body))
@@ -441,10 +441,10 @@ func TestDialNobody(t *testing.T) {
 
 func TestUnknownCall(t *testing.T) {
 	c := start(t, socketName(t), &fake{})
-	if _, err := c.Reload(t.Context(), nil); err == nil || !strings.HasSuffix(err.Error(), "restart it") {
+	if _, err := Reload(t.Context(), c, nil); err == nil || !strings.HasSuffix(err.Error(), "restart it") {
 		t.Errorf("Reload without a Reloader: got %v, want the advice to restart", err)
 	}
-	if err := c.Yield(t.Context()); !errors.Is(err, errors.ErrUnsupported) {
+	if err := Yield(t.Context(), c); !errors.Is(err, errors.ErrUnsupported) {
 		t.Errorf("Yield of a node that is not temporary: got %v, want errors.ErrUnsupported", err)
 	}
 }

@@ -1,18 +1,6 @@
 package control
 
-import (
-	"context"
-	"net/http"
-	"net/url"
-	"time"
-)
-
-const (
-	routeDeleted               = "/v1/history/deleted"
-	routeRestoreDeleted        = "/v1/history/deleted/restore"
-	routePreviewRestoreDeleted = "/v1/history/deleted/restore/preview"
-	routePreviewRestore        = "/v1/history/restore/preview"
-)
+import "time"
 
 // DeletedFiles is the answer to [Restorer.Deleted].
 type DeletedFiles struct {
@@ -58,21 +46,4 @@ type RestorePreview struct {
 type SomePaths struct {
 	Count int      `json:"count"`
 	First []string `json:"first,omitempty"`
-}
-
-// Deleted calls [Restorer.Deleted] of the daemon.
-func (c *Client) Deleted(ctx context.Context, dir string) (DeletedFiles, error) {
-	return get[DeletedFiles](ctx, c, routeDeleted, url.Values{"path": {dir}})
-}
-
-func (s *server) deletedRoutes(d Restorer) {
-	s.get(routeDeleted, with("path", d.Deleted))
-	s.post(routeRestoreDeleted, restoringDeleted(d.RestoreDeleted))
-	s.post(routePreviewRestoreDeleted, restoringDeleted(d.PreviewRestoreDeleted))
-	s.post(routePreviewRestore, restoring(d.PreviewRestore))
-}
-
-// restoringDeleted makes a call that takes the directory "path", and "deleted" any number of times.
-func restoringDeleted[T any](do func(context.Context, string, []string) (T, error)) call {
-	return func(r *http.Request) (any, error) { return do(r.Context(), r.Form.Get("path"), r.Form["deleted"]) }
 }

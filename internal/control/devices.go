@@ -4,19 +4,9 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"net/http"
 	"net/netip"
 	"net/url"
-	"strconv"
 	"time"
-)
-
-const (
-	routeDevices       = "/v1/devices"
-	routeAddDevice     = "/v1/devices/add"
-	routeAddLimited    = "/v1/devices/add/limited" // an earlier release would ignore dir and ttl, and lacks this route
-	routeRemoveDevice  = "/v1/devices/remove"
-	routeConnectDevice = "/v1/devices/connect"
 )
 
 // Devices is a node's API for the devices that use its folder over SFTP.
@@ -65,41 +55,34 @@ type NewDevice struct {
 	Password    string   `json:"password,omitempty"`
 }
 
-func (s *server) deviceRoutes(d Devices) {
-	s.get(routeDevices, func(r *http.Request) (any, error) { return d.List(r.Context()) })
-	add := func(r *http.Request) (_ any, err error) {
-		q := DeviceRequest{Name: r.Form.Get("name"), Key: r.Form.Get("key"), ReadOnly: r.Form.Get("read_only") == "true", Dir: r.Form.Get("dir")}
-		if r.Form.Get("ttl") != "" {
-			if q.TTL, err = formDuration(r.Form, "ttl"); err != nil {
-				return nil, err
-			}
-		}
-		return d.Add(r.Context(), q)
-	}
-	s.post(routeAddDevice, add)
-	s.post(routeAddLimited, add)
-	s.post(routeRemoveDevice, func(r *http.Request) (any, error) { return struct{}{}, d.Remove(r.Context(), r.Form.Get("name")) })
-	s.upgrade(routeConnectDevice, func(r *http.Request) (func(net.Conn), error) {
-		local, err := netip.ParseAddrPort(r.URL.Query().Get("local"))
-		if err != nil {
-			return nil, fmt.Errorf("read address: %w: %w", err, ErrBadArgument)
-		}
-		return d.Take(r.URL.Query().Get("name"), local)
-	})
+func (q *DeviceRequest) fields(f *form) {
+	f.field("name", &q.Name)
+	f.field("key", &q.Key)
+	f.field("read_only", &q.ReadOnly)
+	f.field("dir", &q.Dir)
+	f.optional("ttl", &q.TTL)
 }
 
-// AddDevice calls [Devices.Add].
-func (c *Client) AddDevice(ctx context.Context, q DeviceRequest) (NewDevice, error) {
-	route := routeAddDevice
+// AddDevice calls [Devices.Add]. An earlier release would ignore Dir and TTL, and grant more than was asked for. So a
+// request with these takes a route that such a release lacks.
+func AddDevice(ctx context.Context, c *Client, q DeviceRequest) (NewDevice, error) {
 	if q.Dir != "" || q.TTL != 0 {
-		route = routeAddLimited
+		return callAddLimitedDevice(ctx, c, q)
 	}
-	return post[NewDevice](ctx, c, route, url.Values{
-		"name": {q.Name}, "key": {q.Key}, "read_only": {strconv.FormatBool(q.ReadOnly)}, "dir": {q.Dir}, "ttl": {q.TTL.String()},
-	})
+	return callAddDevice(ctx, c, q)
 }
+
+const routeConnectDevice = "POST /v1/devices/connect"
 
 // ConnectDevice returns a stream on which the daemon at socket speaks SFTP with a device. ctx limits only the call.
 func ConnectDevice(ctx context.Context, socket, name string, local netip.AddrPort) (net.Conn, error) {
 	return upgraded(ctx, socket, routeConnectDevice, url.Values{"name": {name}, "local": {local.String()}})
+}
+
+func (s *server) connectDevice(_ context.Context, query url.Values) (func(net.Conn), error) {
+	local, err := netip.ParseAddrPort(query.Get("local"))
+	if err != nil {
+		return nil, fmt.Errorf("read address: %w: %w", err, ErrBadArgument)
+	}
+	return s.Take(query.Get("name"), local)
 }

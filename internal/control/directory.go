@@ -2,13 +2,9 @@ package control
 
 import (
 	"context"
-	"net/http"
-	"net/url"
 	"strings"
 	"time"
 )
-
-const routeDirectory = "/v1/directory"
 
 // A DirectoryView has the states of a directory and of the names in it.
 type DirectoryView struct {
@@ -47,9 +43,9 @@ type wireView struct {
 	Exact map[int][]byte `json:"names_base64,omitempty"` // the names that are not UTF-8, by the index of their row
 }
 
-// Directory calls [Daemon.Directory].
-func (c *Client) Directory(ctx context.Context, path string) (DirectoryView, error) {
-	v, err := get[wireView](ctx, c, routeDirectory, url.Values{"path": {path}})
+// ViewDirectory calls [Daemon.Directory].
+func ViewDirectory(ctx context.Context, c *Client, path string) (DirectoryView, error) {
+	v, err := callDirectory(ctx, c, path)
 	for i := range v.Rows {
 		if name, ok := v.Exact[i]; ok {
 			v.Rows[i].Name = string(name)
@@ -61,26 +57,23 @@ func (c *Client) Directory(ctx context.Context, path string) (DirectoryView, err
 // locksTime is how long the view of a directory waits for the list of locks.
 const locksTime = 2 * time.Second
 
-func (s *server) directoryRoute(l Locker) {
-	s.get(routeDirectory, func(r *http.Request) (any, error) {
-		dir := r.Form.Get("path")
-		v, err := s.d.Directory(r.Context(), dir)
-		if err == nil && !v.NoLocks {
-			ctx, cancel := context.WithTimeout(r.Context(), locksTime)
-			defer cancel()
-			locks, err := l.Locks(ctx, Resource{Path: dir, Below: true})
-			v.NoLocks = err != nil
-			v.addLocks(dir, locks)
+func (s *server) directory(ctx context.Context, dir string) (wireView, error) {
+	v, err := s.Directory(ctx, dir)
+	if err == nil && !v.NoLocks {
+		ctx, cancel := context.WithTimeout(ctx, locksTime)
+		defer cancel()
+		locks, err := s.Locks(ctx, Resource{Path: dir, Below: true})
+		v.NoLocks = err != nil
+		v.addLocks(dir, locks)
+	}
+	v.Rows = notNil(v.Rows)
+	out := wireView{v, make(map[int][]byte)}
+	for i, row := range v.Rows {
+		if name := exactBytes(row.Name); name != nil {
+			out.Exact[i] = name
 		}
-		v.Rows = notNil(v.Rows)
-		out := wireView{v, make(map[int][]byte)}
-		for i, row := range v.Rows {
-			if name := exactBytes(row.Name); name != nil {
-				out.Exact[i] = name
-			}
-		}
-		return out, err
-	})
+	}
+	return out, err
 }
 
 // addLocks gives the rows of dir the locks of users and programs.

@@ -11,10 +11,7 @@ import (
 	"time"
 )
 
-const (
-	routeEvents = "/v1/events"
-	routeAudit  = "/v1/audit"
-)
+const routeEvents = "GET /v1/events"
 
 // The kinds of events that are not in the audit log. The others have its names (docs/events.md).
 const (
@@ -77,14 +74,9 @@ type AuditPlace struct {
 	Cause     string `json:"cause,omitempty"` // why not
 }
 
-// Audit calls [Daemon.Audit].
-func (c *Client) Audit(ctx context.Context) (AuditPlace, error) {
-	return post[AuditPlace](ctx, c, routeAudit, nil)
-}
-
 // Events implements [Daemon]. It returns ErrNoDaemon when the daemon stops.
 func (c *Client) Events(ctx context.Context, report func(Event) error) error {
-	resp, err := c.send(ctx, http.MethodGet, routeEvents, nil)
+	resp, err := c.send(ctx, routeEvents, nil)
 	if err != nil {
 		return err
 	}
@@ -115,7 +107,7 @@ func (s *server) events(w http.ResponseWriter, r *http.Request) {
 		kind = "text/event-stream"
 	}
 	begun := false
-	err := s.d.Events(r.Context(), func(e Event) error {
+	err := s.Events(r.Context(), func(e Event) error {
 		if !begun {
 			begun = true
 			w.Header().Set("Content-Type", kind)
@@ -133,7 +125,7 @@ func (s *server) events(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case r.Context().Err() != nil: // the client has gone, or the daemon is stopping
 	case !begun:
-		s.answer(func(*http.Request) (any, error) { return nil, err })(w, r)
+		s.fail(w, r, err)
 	default:
 		s.log.Warn("could not answer a control call", "call", r.URL.Path, "err", err)
 	}

@@ -151,7 +151,7 @@ func TestEventsCrossTheSocket(t *testing.T) {
 		t.Errorf("too many: got %v, want %v", err, errBusy)
 	}
 	f.err = nil
-	if p, err := c.Audit(t.Context()); err != nil || p != (AuditPlace{"/state", 2, "full"}) {
+	if p, err := FlushAudit(t.Context(), c); err != nil || p != (AuditPlace{"/state", 2, "full"}) {
 		t.Errorf("Audit: got %+v, %v", p, err)
 	}
 }
@@ -186,7 +186,7 @@ func TestServerSentEvents(t *testing.T) {
 	}}
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://resonate"+routeEvents, nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://resonate/v1/events", nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -19,10 +19,10 @@ import (
 //   - the client sends more on the connection, or
 //   - it closes the connection after reading everything. Otherwise the kernel reports a reset.
 //
-// A client that sends "confirm" must confirm explicitly, by calling routeTaken. Anything else then means that it did
+// A client that sends "confirm" must confirm explicitly, with callTaken. Anything else then means that it did
 // not get the lock. See [Client.LockFor].
 
-const routeTaken = "/v1/locks/taken"
+const pathTaken = "/v1/locks/taken"
 
 // A client is a connection that tracks whether a granted lock has to be revoked.
 type client struct {
@@ -68,7 +68,7 @@ func clientOf(ctx context.Context) *client {
 // trackClients treats each call as proof that its client has received the earlier responses.
 func trackClients(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path != routeTaken {
+		if r.URL.Path != pathTaken {
 			clientOf(r.Context()).taken()
 		}
 		next.ServeHTTP(w, r)
@@ -185,9 +185,7 @@ func (c *Client) LockFor(ctx context.Context, q LockRequest, take func(Lock) err
 	one := &Client{socket: c.socket} // its connection closes with this call
 	one.http.Transport = &oneConnection{socket: c.socket}
 	defer one.Close()
-	form := q.form()
-	form.Set("confirm", "true")
-	if err := one.call(ctx, http.MethodPost, routeLock, form, &l); err != nil {
+	if l, err = callLock(ctx, one, q, true); err != nil {
 		return Lock{}, err
 	}
 	if err := take(l); err != nil {
@@ -196,5 +194,5 @@ func (c *Client) LockFor(ctx context.Context, q LockRequest, take func(Lock) err
 	if q.RequestID != "" { // the lock stays, for a retry
 		return l, nil
 	}
-	return l, one.call(context.WithoutCancel(ctx), http.MethodPost, routeTaken, nil, nil)
+	return l, callTaken(context.WithoutCancel(ctx), one)
 }

@@ -4,15 +4,8 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net/http"
-	"net/url"
 	"strings"
 	"time"
-)
-
-const (
-	routeAllHistory = "/v1/history/all"
-	routeRestore    = "/v1/history/restore"
 )
 
 // A Restorer lists and restores earlier versions. LastVersions, LastDeleted and ConflictCopies read no more of the
@@ -129,56 +122,74 @@ func (e *RestoreError) Error() string {
 // Is implements errors.Is.
 func (e *RestoreError) Is(target error) bool { return e.NotKept && target == ErrNotFound }
 
-// AllHistory calls [Restorer.AllHistory].
-func (c *Client) AllHistory(ctx context.Context, path string) (AllHistory, error) {
-	return get[AllHistory](ctx, c, routeAllHistory, url.Values{"path": {path}})
-}
-
-// OwnHistory is History in the form of AllHistory.
-func (c *Client) OwnHistory(ctx context.Context, path string) (own AllHistory, err error) {
-	err = c.call(ctx, http.MethodGet, routeHistory, url.Values{"path": {path}}, &own.Versions)
-	return own, err
-}
-
-// Restore calls [Restorer.Restore].
-func (c *Client) Restore(ctx context.Context, path string, at time.Time) (Version, error) {
-	form := url.Values{"path": {path}}
-	if !at.IsZero() {
-		form.Set("at", at.Format(time.RFC3339Nano))
-	}
-	return post[Version](ctx, c, routeRestore, form)
-}
-
-func (s *server) historyRoutes(d Restorer) {
-	s.post(routeRestore, restoring(d.Restore))
-	s.get(routeAllHistory, func(r *http.Request) (any, error) {
-		all, err := d.AllHistory(r.Context(), r.Form.Get("path"))
-		all.Versions = notNil(all.Versions)
-		return all, err
-	})
-}
-
-const routeVersionContent = "/v1/history/content"
-
 // MaxVersionRead is the size in bytes of the largest version that the web page holds in memory.
 // [Restorer.ReadVersion] streams versions of any size.
 const MaxVersionRead = 32 << 20
 
-// ReadVersion calls [Restorer.ReadVersion].
-func (c *Client) ReadVersion(ctx context.Context, v Version, w io.Writer) error {
-	form := url.Values{"path": {v.Path}, "at": {v.Time.Format(time.RFC3339Nano)}, "peer": {v.Peer}}
-	return c.copyFrom(ctx, http.MethodGet, routeVersionContent, form, w)
+// A RestoreTarget has the arguments of [Restorer.Restore].
+type RestoreTarget struct {
+	Path string
+	At   time.Time
 }
 
-func (s *server) versionRoute(d Restorer) {
-	s.mux.HandleFunc("GET "+routeVersionContent, func(w http.ResponseWriter, r *http.Request) {
-		s.bytes(func(ctx context.Context, path string, w io.Writer) error {
-			q := r.URL.Query()
-			at, err := time.Parse(time.RFC3339Nano, q.Get("at"))
-			if err != nil {
-				return fmt.Errorf("read time: %w: %w", err, ErrBadArgument)
-			}
-			return d.ReadVersion(ctx, Version{Path: path, Time: at, Peer: q.Get("peer")}, w)
-		})(w, r)
-	})
+func (t *RestoreTarget) fields(f *form) {
+	if f.reading && !f.Has("path") { // an empty path is the whole folder, which nobody should restore by omission
+		f.fail(fmt.Errorf("restore needs a path: %w", ErrBadArgument))
+	}
+	f.field("path", &t.Path)
+	f.optional("at", &t.At)
+}
+
+func (s *server) restore(ctx context.Context, t RestoreTarget) (Version, error) {
+	return s.Restore(ctx, t.Path, t.At)
+}
+
+func (s *server) previewRestore(ctx context.Context, t RestoreTarget) (RestorePreview, error) {
+	return s.PreviewRestore(ctx, t.Path, t.At)
+}
+
+// fields has what identifies a version for ReadVersion.
+func (v *Version) fields(f *form) {
+	f.field("path", &v.Path)
+	f.field("at", &v.Time)
+	f.field("peer", &v.Peer)
+}
+
+// OwnHistory is [ListHistory] in the form of [ListAllHistory].
+func OwnHistory(ctx context.Context, c *Client, path string) (own AllHistory, err error) {
+	list, err := ListHistory(ctx, c, path)
+	for _, v := range list {
+		own.Versions = append(own.Versions, Version{HistoryVersion: v})
+	}
+	own.Versions = notNil(own.Versions)
+	return own, err
+}
+
+func (s *server) allHistory(ctx context.Context, path string) (AllHistory, error) {
+	all, err := s.AllHistory(ctx, path)
+	all.Versions = notNil(all.Versions)
+	return all, err
+}
+
+func (s *server) lastVersions(ctx context.Context, dir string, paths int) (last AllHistory, err error) {
+	if err = checkCount(paths); err == nil {
+		last, err = s.LastVersions(ctx, dir, paths)
+	}
+	last.Versions = notNil(last.Versions)
+	return last, err
+}
+
+func (s *server) lastDeleted(ctx context.Context, dir string, deletions int) (DeletedFiles, error) {
+	if err := checkCount(deletions); err != nil {
+		return DeletedFiles{}, err
+	}
+	return s.LastDeleted(ctx, dir, deletions)
+}
+
+// checkCount refuses a count that would overflow 32 bits when it is doubled.
+func checkCount(count int) error {
+	if count >= 1<<30 {
+		return fmt.Errorf("count %d is too large: %w", count, ErrBadArgument)
+	}
+	return nil
 }

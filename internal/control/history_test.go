@@ -20,7 +20,7 @@ func TestVersionKeepsItsBytes(t *testing.T) {
 func TestRestoreErrorSurvives(t *testing.T) {
 	sent := &RestoreError{Missing: []Problem{{Path: "n\xc3", Cause: "c", Remedy: "r"}}, Unasked: []string{"u"}, NotKept: true}
 	c := start(t, socketName(t), &fake{err: sent})
-	if _, err := c.Restore(t.Context(), "d", time.Time{}); !reflect.DeepEqual(err, error(sent)) || !errors.Is(err, ErrNotFound) {
+	if _, err := Restore(t.Context(), c, RestoreTarget{Path: "d"}); !reflect.DeepEqual(err, error(sent)) || !errors.Is(err, ErrNotFound) {
 		t.Errorf("got %#v, want %#v, which is ErrNotFound", err, sent)
 	}
 }

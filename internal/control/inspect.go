@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"net/url"
 	"strconv"
 	"time"
 )
@@ -173,18 +172,7 @@ type CheckSummary struct {
 	Repaired    int   `json:"mended"`
 }
 
-// Tree calls [Daemon.Tree].
-func (c *Client) Tree(ctx context.Context, q TreeQuery) (TreePage, error) {
-	form := url.Values{"path": {q.Path}, "after": {q.After}, "depth": {strconv.Itoa(q.Depth)}, "limit": {strconv.Itoa(q.Limit)},
-		"deleted": {strconv.FormatBool(q.Deleted)}}
-	return get[TreePage](ctx, c, routeTree, form)
-}
-
-// Why calls [Daemon.Why].
-func (c *Client) Why(ctx context.Context, q WhyQuery) (Why, error) {
-	form := url.Values{"path": {q.Path}, "local": {strconv.FormatBool(q.Local)}, "kept": {strconv.FormatBool(!q.NoCount)}}
-	return get[Why](ctx, c, routeWhy, form)
-}
+const routeCheck = "POST /v1/check"
 
 // checkLine is one line of the response to check: a report, or the error that stopped it.
 type checkLine struct {
@@ -194,8 +182,7 @@ type checkLine struct {
 
 // Check calls [Daemon.Check].
 func (c *Client) Check(ctx context.Context, o CheckOptions, report func(CheckReport) error) error {
-	form := url.Values{"read": {strconv.FormatBool(o.Read)}, "repair": {strconv.FormatBool(o.Repair)}}
-	resp, err := c.send(ctx, http.MethodPost, routeCheck, form)
+	resp, err := c.send(ctx, routeCheck, newForm().field("", &o))
 	if err != nil {
 		return err
 	}
@@ -220,41 +207,19 @@ func (c *Client) Check(ctx context.Context, o CheckOptions, report func(CheckRep
 	}
 }
 
-// tree takes "path", "after", "depth", "limit" and "deleted".
-func (s *server) tree(r *http.Request) (any, error) {
-	q := TreeQuery{Path: r.Form.Get("path"), After: r.Form.Get("after"), Deleted: r.Form.Get("deleted") == "true"}
-	var err error
-	if q.Depth, err = formNumber(r.Form, "depth", 0); err != nil {
-		return nil, err
-	}
-	if q.Limit, err = formNumber(r.Form, "limit", 0); err != nil {
-		return nil, err
-	}
-	page, err := s.d.Tree(r.Context(), q)
-	page.Entries = notNil(page.Entries)
-	return page, err
-}
-
-// why takes "path", "local" and "kept".
-func (s *server) why(r *http.Request) (any, error) {
-	q := WhyQuery{Path: r.Form.Get("path"), Local: r.Form.Get("local") == "true", NoCount: r.Form.Get("kept") == "false"}
-	w, err := s.d.Why(r.Context(), q)
-	w.Incoming, w.Peers = notNil(w.Incoming), notNil(w.Peers)
-	return w, err
-}
-
-// check takes "read" and "repair". It streams a line for each report, since a check can be long.
+// check streams a line for each report, since a check can be long.
 func (s *server) check(w http.ResponseWriter, r *http.Request) {
 	r.Body = http.MaxBytesReader(w, r.Body, maxBodyBytes)
 	if err := r.ParseForm(); err != nil {
-		s.answer(func(*http.Request) (any, error) { return nil, err })(w, r)
+		s.fail(w, r, err)
 		return
 	}
 	w.Header().Set("Content-Type", "application/x-ndjson")
 	lines, flusher := json.NewEncoder(w), http.NewResponseController(w)
 	tell := func(line checkLine) error { return errors.Join(lines.Encode(line), flusher.Flush()) }
-	o := CheckOptions{Read: r.Form.Get("read") == "true", Repair: r.Form.Get("repair") == "true"}
-	err := s.d.Check(r.Context(), o, func(report CheckReport) error { return tell(checkLine{CheckReport: report}) })
+	var o CheckOptions
+	o.fields(formOf(r))
+	err := s.Check(r.Context(), o, func(report CheckReport) error { return tell(checkLine{CheckReport: report}) })
 	if err == nil {
 		return
 	}
@@ -262,4 +227,37 @@ func (s *server) check(w http.ResponseWriter, r *http.Request) {
 	if err := tell(checkLine{Failure: &f}); err != nil && r.Context().Err() == nil {
 		s.log.Warn("could not answer a control call", "call", r.URL.Path, "err", err)
 	}
+}
+
+func (o *CheckOptions) fields(f *form) {
+	f.field("read", &o.Read)
+	f.field("repair", &o.Repair)
+}
+
+func (q *TreeQuery) fields(f *form) {
+	f.field("path", &q.Path)
+	f.field("after", &q.After)
+	f.optional("depth", &q.Depth)
+	f.optional("limit", &q.Limit)
+	f.field("deleted", &q.Deleted)
+}
+
+func (s *server) tree(ctx context.Context, q TreeQuery) (TreePage, error) {
+	page, err := s.Tree(ctx, q)
+	page.Entries = notNil(page.Entries)
+	return page, err
+}
+
+func (q *WhyQuery) fields(f *form) {
+	f.field("path", &q.Path)
+	f.field("local", &q.Local)
+	kept := strconv.FormatBool(!q.NoCount) // unlike other flags, it is true if it is absent
+	f.field("kept", &kept)
+	q.NoCount = kept == "false"
+}
+
+func (s *server) why(ctx context.Context, q WhyQuery) (Why, error) {
+	w, err := s.Why(ctx, q)
+	w.Incoming, w.Peers = notNil(w.Incoming), notNil(w.Peers)
+	return w, err
 }

@@ -1,10 +1,5 @@
 package control
 
-import (
-	"context"
-	"net/url"
-)
-
 // LastCopies describes what the other members would lack without one node.
 type LastCopies struct {
 	Files  int         `json:"files"` // synced files and symbolic links that no other member is known to store
@@ -24,11 +19,4 @@ type LastCopies struct {
 type FileGroup struct {
 	Path  string `json:"path"`
 	Files int    `json:"files"`
-}
-
-const routeLastCopies = "/v1/members/last-copies"
-
-// LastCopies calls [Cluster.LastCopies].
-func (c *Client) LastCopies(ctx context.Context, node string) (LastCopies, error) {
-	return get[LastCopies](ctx, c, routeLastCopies, url.Values{"node": {node}})
 }

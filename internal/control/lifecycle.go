@@ -5,15 +5,6 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"net/url"
-)
-
-// The calls by which one process changes what another does with a folder.
-const (
-	routeStop     = "/v1/stop"
-	routeSendLast = "/v1/send-last"
-	routeYield    = "/v1/yield"
-	routeReload   = "/v1/reload"
 )
 
 // A Process is what runs a node. A daemon has a Reloader and Mount. A temporary node, which runs only for a pass, a
@@ -34,15 +25,6 @@ type Process struct {
 	LogFile     string // "" unless the log goes to a file of its own
 }
 
-// Yield calls [Process.Yield]. It returns errors.ErrUnsupported if the node is not temporary.
-func (c *Client) Yield(ctx context.Context) error {
-	err := c.call(ctx, http.MethodPost, routeYield, nil, nil)
-	if errors.Is(err, errNoCall) {
-		return errors.ErrUnsupported
-	}
-	return err
-}
-
 // A Reloader has a daemon follow the folder's configuration.
 type Reloader interface {
 	// Reload applies the configuration. The given keys apply even if the daemon was started with a flag for them. If
@@ -50,74 +32,6 @@ type Reloader interface {
 	Reload(ctx context.Context, keys []string) (reopens bool, err error)
 	// Pending returns the keys whose configured values are not in effect. An error says why they cannot be.
 	Pending() (keys []string, err error)
-}
-
-// reloaded is the answer to Reload.
-type reloaded struct {
-	Reopens bool `json:"reopens"`
-}
-
-// Reload calls [Reloader.Reload].
-func (c *Client) Reload(ctx context.Context, keys []string) (reopens bool, err error) {
-	a, err := post[reloaded](ctx, c, routeReload, url.Values{"key": keys})
-	return a.Reopens, err
-}
-
-// SendLast calls [Process.SendLast].
-func (c *Client) SendLast(ctx context.Context) error {
-	return c.call(ctx, http.MethodPost, routeSendLast, nil, nil)
-}
-
-// Stop stops the daemon as SIGTERM does, and waits until it has released the folder.
-func (c *Client) Stop(ctx context.Context) error {
-	return c.copyFrom(ctx, http.MethodPost, routeStop, nil, io.Discard)
-}
-
-func (s *server) processRoutes(p Process) {
-	s.stopRoute(p.Stop)
-	s.post(routeSendLast, func(r *http.Request) (any, error) {
-		if p.SendLast != nil {
-			p.SendLast(r.Context())
-		}
-		return struct{}{}, nil
-	})
-	if p.Yield != nil {
-		s.post(routeYield, func(*http.Request) (any, error) {
-			p.Yield()
-			return struct{}{}, nil
-		})
-	}
-	s.post(routeHooks, func(r *http.Request) (any, error) {
-		if p.ReloadHooks == nil {
-			return struct{}{}, nil
-		}
-		return struct{}{}, p.ReloadHooks(r.Context())
-	})
-	if p.Reloader != nil {
-		s.post(routeReload, func(r *http.Request) (any, error) {
-			reopens, err := p.Reloader.Reload(r.Context(), r.Form["key"])
-			return reloaded{reopens}, err
-		})
-	}
-}
-
-// stopRoute adds the call that stops the daemon. Its answer has no body, and ends when the daemon has stopped. The
-// handler takes over the connection, because the server itself closes earlier.
-func (s *server) stopRoute(stop func() <-chan struct{}) {
-	s.mux.HandleFunc("POST "+routeStop, func(w http.ResponseWriter, r *http.Request) {
-		conn, _, err := http.NewResponseController(w).Hijack()
-		if err != nil {
-			http.Error(w, err.Error(), http.StatusInternalServerError)
-			return
-		}
-		defer conn.Close()
-		if c := clientOf(r.Context()); c != nil {
-			c.served.Done() // the server must not wait for this connection, which outlasts it
-			c.served = nil
-		}
-		_, _ = io.WriteString(conn, "HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n") // stop even if the client has gone
-		<-stop()
-	})
 }
 
 // addStatus adds to a status how the node runs, and which settings wait.
@@ -132,4 +46,66 @@ func (p Process) addStatus(st *Status) {
 			st.ConfigError = err.Error()
 		}
 	}
+}
+
+const routeStop = "POST /v1/stop"
+
+// Stop stops the daemon as SIGTERM does, and waits until it has released the folder.
+func (c *Client) Stop(ctx context.Context) error {
+	return c.copyFrom(ctx, routeStop, nil, io.Discard)
+}
+
+// stop stops the daemon. Its answer has no body, and ends when the daemon has stopped. It takes over the connection,
+// because the server itself closes earlier.
+func (s *server) stop(w http.ResponseWriter, r *http.Request) {
+	conn, _, err := http.NewResponseController(w).Hijack()
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusInternalServerError)
+		return
+	}
+	defer conn.Close()
+	if c := clientOf(r.Context()); c != nil {
+		c.served.Done() // the server must not wait for this connection, which outlasts it
+		c.served = nil
+	}
+	_, _ = io.WriteString(conn, "HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n") // stop even if the client has gone
+	<-s.process.Stop()
+}
+
+// Yield calls [Process.Yield]. It returns errors.ErrUnsupported if the node is not temporary.
+func Yield(ctx context.Context, c *Client) error {
+	err := callYield(ctx, c)
+	if errors.Is(err, errNoCall) {
+		return errors.ErrUnsupported
+	}
+	return err
+}
+
+func (s *server) yield(context.Context) error {
+	if s.process.Yield == nil {
+		return errNoCall
+	}
+	s.process.Yield()
+	return nil
+}
+
+func (s *server) reload(ctx context.Context, keys []string) (reopens bool, err error) {
+	if s.process.Reloader == nil {
+		return false, errNoCall
+	}
+	return s.process.Reloader.Reload(ctx, keys)
+}
+
+func (s *server) reloadHooks(ctx context.Context) error {
+	if s.process.ReloadHooks == nil {
+		return nil
+	}
+	return s.process.ReloadHooks(ctx)
+}
+
+func (s *server) sendLast(ctx context.Context) error {
+	if s.process.SendLast != nil {
+		s.process.SendLast(ctx)
+	}
+	return nil
 }

@@ -4,17 +4,13 @@ import (
 	"context"
 	"io"
 	"net/http"
-	"net/url"
 )
 
-const routeListing = "/v1/listing"
+const routeListing = "GET /v1/listing"
 
-// listingRoute adds the call of WriteListing. It takes "exclude", any number of times.
-func (s *server) listingRoute(d Daemon) {
-	s.mux.HandleFunc("GET "+routeListing, func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Content-Type", "application/x-ndjson")
-		_ = d.WriteListing(r.Context(), flushingWriter{w}, r.URL.Query()["exclude"]) // the client has gone
-	})
+func (s *server) listing(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set("Content-Type", "application/x-ndjson")
+	_ = s.WriteListing(r.Context(), flushingWriter{w}, r.URL.Query()["exclude"]) // the client has gone
 }
 
 // A flushingWriter sends each write at once: a listing has signs of life.
@@ -30,7 +26,7 @@ func (f flushingWriter) Write(b []byte) (int, error) {
 
 // OpenListing returns what [Daemon.WriteListing] of the daemon writes.
 func (c *Client) OpenListing(ctx context.Context, exclude []string) (io.ReadCloser, error) {
-	resp, err := c.send(ctx, http.MethodGet, routeListing, url.Values{"exclude": exclude})
+	resp, err := c.send(ctx, routeListing, newForm().field("exclude", &exclude))
 	if err != nil {
 		return nil, err
 	}

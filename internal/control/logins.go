@@ -1,16 +1,6 @@
 package control
 
-import (
-	"context"
-	"net/http"
-	"net/url"
-	"strconv"
-)
-
-const (
-	routeLogIn     = "/v1/logins/dial"
-	routeMeetLogin = "/v1/logins/meet"
-)
+import "context"
 
 // Logins is a node's API for the peers that it reaches, or that reach it, by a login.
 type Logins interface {
@@ -28,26 +18,14 @@ type Login struct {
 	Patterns    []string // with Disposable: its own ignore patterns
 }
 
-// DialNow calls [Logins.DialNow].
-func (c *Client) DialNow(ctx context.Context) error {
-	return c.call(ctx, http.MethodPost, routeLogIn, nil, nil)
+func (l *Login) fields(f *form) {
+	f.field("key", &l.Key)
+	f.field("established", &l.Established)
+	f.field("disposable", &l.Disposable)
+	f.field("pattern", &l.Patterns)
 }
 
-// Meet calls [Logins.Meet].
-func (c *Client) Meet(ctx context.Context, l Login) error {
-	form := url.Values{
-		"key": {l.Key}, "established": {strconv.FormatBool(l.Established)}, "disposable": {strconv.FormatBool(l.Disposable)}, "pattern": l.Patterns,
-	}
-	return c.call(ctx, http.MethodPost, routeMeetLogin, form, nil)
-}
-
-func (s *server) loginRoutes(l Logins) {
-	s.post(routeLogIn, func(*http.Request) (any, error) {
-		l.DialNow()
-		return struct{}{}, nil
-	})
-	s.post(routeMeetLogin, func(r *http.Request) (any, error) {
-		f := r.Form
-		return struct{}{}, l.Meet(r.Context(), Login{f.Get("key"), f.Get("established") == "true", f.Get("disposable") == "true", f["pattern"]})
-	})
+func (s *server) dialNow(context.Context) error {
+	s.DialNow()
+	return nil
 }

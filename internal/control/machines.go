@@ -2,7 +2,6 @@ package control
 
 import (
 	"context"
-	"net/http"
 	"time"
 )
 
@@ -19,9 +18,7 @@ type StillShared struct {
 	RemovedAt time.Time `json:"removed_at,omitzero"`
 }
 
-const routeRefreshMachines = "/v1/machines/refresh"
-
-// RefreshMachines calls [Cluster.RefreshMachines] of the daemon.
-func (c *Client) RefreshMachines(ctx context.Context) error {
-	return c.call(ctx, http.MethodPost, routeRefreshMachines, nil, nil)
+func (s *server) refreshMachines(context.Context) error {
+	s.RefreshMachines()
+	return nil
 }

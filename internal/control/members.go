@@ -4,9 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"net/http"
-	"net/url"
-	"strconv"
 	"time"
 )
 
@@ -130,18 +127,6 @@ type OpenInvitation struct {
 	Reuse
 }
 
-const (
-	routeMembers     = "/v1/members"
-	routeForget      = "/v1/members/forget"
-	routeRename      = "/v1/members/rename"
-	routeTrust       = "/v1/members/trust"
-	routeLeave       = "/v1/leave"
-	routeInvite      = "/v1/invite"
-	routeInviteGuest = "/v1/invite/read-only" // a daemon without guests would ignore a parameter, and admit a member
-	routeReusable    = "/v1/invite/reusable"
-	routeCancel      = "/v1/invite/cancel"
-)
-
 // A Cancellation is the result of cancelling codes.
 type Cancellation struct {
 	Cancelled bool `json:"cancelled"` // there was such a code
@@ -150,93 +135,27 @@ type Cancellation struct {
 	Unheard []string `json:"unheard,omitempty"`
 }
 
-// withTTL returns the handler of a call that creates an invitation.
-func withTTL(invite func(context.Context, time.Duration) (Invitation, error)) func(*http.Request) (any, error) {
-	return func(r *http.Request) (any, error) {
-		ttl, err := time.ParseDuration(r.Form.Get("ttl"))
-		if err != nil || ttl <= 0 {
-			return nil, fmt.Errorf("read ttl %q: want a time above 0: %w", r.Form.Get("ttl"), ErrBadArgument)
-		}
-		return invite(r.Context(), ttl)
+// A lifetime is how long an invitation is valid.
+type lifetime time.Duration
+
+func (ttl *lifetime) fields(f *form) {
+	if f.field("ttl", (*time.Duration)(ttl)); f.reading && *ttl <= 0 {
+		f.fail(fmt.Errorf("read ttl %q: want a time above 0: %w", f.Get("ttl"), ErrBadArgument))
 	}
 }
 
-// clusterRoutes adds the calls of a Cluster.
-func (s *server) clusterRoutes(c Cluster) {
-	s.get(routeMembers, without(c.Members))
-	s.post(routeInvite, withTTL(c.Invite))
-	s.post(routeInviteGuest, withTTL(c.InviteGuest))
-	s.post(routeReusable, func(r *http.Request) (any, error) {
-		absence, err := time.ParseDuration(r.Form.Get("ephemeral"))
-		if err != nil || absence != 0 && absence < time.Second {
-			return nil, fmt.Errorf("read ephemeral %q: want 0s, or a time of at least 1s: %w", r.Form.Get("ephemeral"), ErrBadArgument)
-		}
-		return withTTL(func(ctx context.Context, ttl time.Duration) (Invitation, error) {
-			return c.InviteReusable(ctx, InviteOptions{ttl, r.Form.Get("read_only") == "true", absence})
-		})(r)
-	})
-	s.post(routeCancel, with("id", c.CancelInvitation))
-	s.get(routeLastCopies, with("node", c.LastCopies))
-	s.post(routeForget, with("node", c.Forget))
-	s.post(routeRename, func(r *http.Request) (any, error) {
-		return c.Rename(r.Context(), r.Form.Get("node"), r.Form.Get("name"))
-	})
-	s.post(routeTrust, with("keys", c.Trust))
-	s.post(routeLeave, func(r *http.Request) (any, error) {
-		return struct{}{}, c.Leave(r.Context())
-	})
-	s.post(routeRelay, acting("address", c.UseRelay))
-	s.post(routeRefreshOffers, func(*http.Request) (any, error) { return struct{}{}, c.RefreshOffers() })
-	s.post(routeRefreshMachines, func(*http.Request) (any, error) {
-		c.RefreshMachines()
-		return struct{}{}, nil
-	})
-	s.syncRoute(c)
-	s.connectRoutes(c)
+func (o *InviteOptions) fields(f *form) {
+	if f.field("ephemeral", &o.Ephemeral); f.reading && o.Ephemeral != 0 && o.Ephemeral < time.Second {
+		f.fail(fmt.Errorf("read ephemeral %q: want 0s, or a time of at least 1s: %w", f.Get("ephemeral"), ErrBadArgument))
+	}
+	(*lifetime)(&o.TTL).fields(f)
+	f.field("read_only", &o.ReadOnly)
 }
 
-// Members calls [Cluster.Members].
-func (c *Client) Members(ctx context.Context) ([]Member, error) {
-	return get[[]Member](ctx, c, routeMembers, nil)
+func (s *server) invite(ctx context.Context, ttl lifetime) (Invitation, error) {
+	return s.Invite(ctx, time.Duration(ttl))
 }
 
-// Invite calls [Cluster.Invite].
-func (c *Client) Invite(ctx context.Context, ttl time.Duration) (Invitation, error) {
-	return post[Invitation](ctx, c, routeInvite, url.Values{"ttl": {ttl.String()}})
-}
-
-// InviteGuest calls [Cluster.InviteGuest].
-func (c *Client) InviteGuest(ctx context.Context, ttl time.Duration) (Invitation, error) {
-	return post[Invitation](ctx, c, routeInviteGuest, url.Values{"ttl": {ttl.String()}})
-}
-
-// InviteReusable calls [Cluster.InviteReusable].
-func (c *Client) InviteReusable(ctx context.Context, t InviteOptions) (Invitation, error) {
-	form := url.Values{"ttl": {t.TTL.String()}, "read_only": {strconv.FormatBool(t.ReadOnly)}, "ephemeral": {t.Ephemeral.String()}}
-	return post[Invitation](ctx, c, routeReusable, form)
-}
-
-// CancelInvitation calls [Cluster.CancelInvitation].
-func (c *Client) CancelInvitation(ctx context.Context, id string) (Cancellation, error) {
-	return post[Cancellation](ctx, c, routeCancel, url.Values{"id": {id}})
-}
-
-// Forget calls [Cluster.Forget].
-func (c *Client) Forget(ctx context.Context, node string) (Member, error) {
-	return post[Member](ctx, c, routeForget, url.Values{"node": {node}})
-}
-
-// Rename calls [Cluster.Rename].
-func (c *Client) Rename(ctx context.Context, node, name string) (Member, error) {
-	return post[Member](ctx, c, routeRename, url.Values{"node": {node}, "name": {name}})
-}
-
-// Trust calls [Cluster.Trust].
-func (c *Client) Trust(ctx context.Context, keys string) ([]Member, error) {
-	return post[[]Member](ctx, c, routeTrust, url.Values{"keys": {keys}})
-}
-
-// Leave calls [Cluster.Leave].
-func (c *Client) Leave(ctx context.Context) error {
-	return c.call(ctx, http.MethodPost, routeLeave, nil, nil)
+func (s *server) inviteGuest(ctx context.Context, ttl lifetime) (Invitation, error) {
+	return s.InviteGuest(ctx, time.Duration(ttl))
 }

@@ -2,11 +2,8 @@ package control
 
 import (
 	"context"
-	"net/http"
 	"time"
 )
-
-const routeRefreshOffers = "/v1/offers/refresh"
 
 // An Offer is a folder that this machine has offered to a paired one, or that one has offered to it.
 type Offer struct {
@@ -31,7 +28,4 @@ type Offer struct {
 // Grants reports whether this machine has made the offer, and the other can still accept it.
 func (o Offer) Grants() bool { return !o.Received && o.State != "declined" }
 
-// RefreshOffers calls [Cluster.RefreshOffers] of the daemon.
-func (c *Client) RefreshOffers(ctx context.Context) error {
-	return c.call(ctx, http.MethodPost, routeRefreshOffers, nil, nil)
-}
+func (s *server) refreshOffers(context.Context) error { return s.RefreshOffers() }

@@ -2,12 +2,8 @@ package control
 
 import (
 	"context"
-	"net/http"
-	"net/url"
 	"time"
 )
-
-const routeSync = "/v1/sync"
 
 // A Syncer can make one pass: sync with its peers once, in both directions.
 type Syncer interface {
@@ -110,26 +106,11 @@ func (s *PassSide) Shorten(n int) {
 	s.Merged = notNil(s.Merged[:min(n, len(s.Merged))])
 }
 
-// syncRoute adds the call of a Syncer. It takes "peer", any number of times, and "timeout" (a Go duration).
-func (s *server) syncRoute(y Syncer) {
-	s.post(routeSync, func(r *http.Request) (any, error) {
-		ctx := r.Context()
-		if d, err := time.ParseDuration(r.Form.Get("timeout")); err == nil {
-			var cancel context.CancelFunc
-			ctx, cancel = context.WithTimeout(ctx, d)
-			defer cancel()
-		}
-		return y.Sync(ctx, r.Form["peer"])
-	})
-}
-
-// syncGrace is how long after the deadline a client waits for the result of a pass.
-const syncGrace = 5 * time.Second
-
-// Sync implements [Syncer].
-func (c *Client) Sync(ctx context.Context, addresses []string) ([]PeerSync, error) {
-	form := url.Values{"peer": addresses}
-	ctx, cancel := passDeadline(ctx, form, syncGrace)
-	defer cancel()
-	return post[[]PeerSync](ctx, c, routeSync, form)
+func (s *server) sync(ctx context.Context, addresses []string, timeout string) ([]PeerSync, error) {
+	if d, err := time.ParseDuration(timeout); err == nil {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, d)
+		defer cancel()
+	}
+	return s.Sync(ctx, addresses)
 }

@@ -21,13 +21,13 @@ func (f *fake) Unpin(_ context.Context, paths []string) (int, error) {
 
 func TestPins(t *testing.T) {
 	c := start(t, socketName(t), &fake{})
-	if n, err := c.Pin(t.Context(), []string{"a", "b/c"}); n != 2 || err != nil {
+	if n, err := Pin(t.Context(), c, []string{"a", "b/c"}); n != 2 || err != nil {
 		t.Errorf("pin: got %d, %v, want 2", n, err)
 	}
-	if n, err := c.Unpin(t.Context(), []string{"a", "x"}); n != 1 || err != nil {
+	if n, err := Unpin(t.Context(), c, []string{"a", "x"}); n != 1 || err != nil {
 		t.Errorf("unpin: got %d, %v, want 1", n, err)
 	}
-	if paths, err := c.Pinned(t.Context()); !slices.Equal(paths, []string{"b/c"}) || err != nil {
+	if paths, err := ListPins(t.Context(), c); !slices.Equal(paths, []string{"b/c"}) || err != nil {
 		t.Errorf("got %q, %v, want b/c", paths, err)
 	}
 }

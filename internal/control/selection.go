@@ -1,10 +1,6 @@
 package control
 
-import (
-	"context"
-	"net/http"
-	"net/url"
-)
+import "context"
 
 // A Selector is a daemon that can keep only some directories of its folder on this machine.
 type Selector interface {
@@ -20,6 +16,11 @@ type Selector interface {
 type SelectionChange struct {
 	Remove []string `json:"remove"`
 	Add    []string `json:"add"`
+}
+
+func (c *SelectionChange) fields(f *form) {
+	f.field("remove", &c.Remove)
+	f.field("add", &c.Add)
 }
 
 // Selection says which directories a machine keeps. The deepest of Selected and Unselected that contains a directory
@@ -54,29 +55,6 @@ const (
 	DirPartly     = "partly" // some directories below it are selected, and some are not
 	DirUnselected = "unselected"
 )
-
-const (
-	routeSelection = "/v1/selection"
-	routeSelect    = "/v1/selection/change"
-)
-
-func (s *server) selectionRoutes(d Selector) {
-	s.get(routeSelection, with("path", d.Selection))
-	s.post(routeSelect, func(r *http.Request) (any, error) {
-		return struct{}{}, d.Select(r.Context(), SelectionChange{Remove: r.Form["remove"], Add: r.Form["add"]})
-	})
-}
-
-// Selection implements [Selector].
-func (c *Client) Selection(ctx context.Context, dir string) (Selection, error) {
-	return get[Selection](ctx, c, routeSelection, url.Values{"path": {dir}})
-}
-
-// Select implements [Selector].
-func (c *Client) Select(ctx context.Context, change SelectionChange) error {
-	_, err := post[struct{}](ctx, c, routeSelect, url.Values{"remove": change.Remove, "add": change.Add})
-	return err
-}
 
 // NotSelectedCause is the Cause in the Why of a path that is not selected. Its State is "ignored".
 const NotSelectedCause = "not among the directories that this machine keeps"

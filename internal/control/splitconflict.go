@@ -1,8 +1,6 @@
 package control
 
-import (
-	"slices"
-)
+import "slices"
 
 // This file lets the daemon, the commands and the page treat a [Split] like other conflicts.
 

@@ -2,9 +2,7 @@ package control
 
 import (
 	"context"
-	"net/http"
 	"net/url"
-	"strconv"
 	"time"
 )
 
@@ -81,13 +79,20 @@ type StoreAccess struct {
 
 func (a StoreAccess) String() string { return a.Address }
 
-// StoreAccessOf reads the fields "address", "access-key", "secret-key" and "phrase" of a form.
-func StoreAccessOf(form url.Values) StoreAccess {
-	return StoreAccess{form.Get("address"), form.Get("access-key"), form.Get("secret-key"), form.Get("phrase")}
+// StoreAccessOf reads the fields of a StoreAccess from a form.
+func StoreAccessOf(values url.Values) (a StoreAccess) {
+	a.fields(&form{body: values, reading: true})
+	return a
 }
 
-func (a StoreAccess) form() url.Values {
-	return url.Values{"address": {a.Address}, "access-key": {a.AccessKey}, "secret-key": {a.SecretKey}, "phrase": {a.Phrase}}
+func (a *StoreAccess) fields(f *form) {
+	if f.reading { // keys and phrases are not accepted in a URL, which might be logged
+		f = &form{Values: f.body, reading: true}
+	}
+	f.field("address", &a.Address)
+	f.field("access-key", &a.AccessKey)
+	f.field("secret-key", &a.SecretKey)
+	f.field("phrase", &a.Phrase)
 }
 
 // StoreJoin is the result of joining a store. With a Preview, the folder is not empty, and nothing has changed.
@@ -146,91 +151,4 @@ type StoreUser interface {
 	RemoveStore(ctx context.Context) error
 	// WaitStored is Daemon.Wait, followed by SyncStore if the node uses a store. Then no peer needs to be connected.
 	WaitStored(ctx context.Context, path string) error
-}
-
-// The calls of a StoreUser. Keys and phrases are only in the bodies of POST requests.
-const (
-	routeStore        = "/v1/store"
-	routeStorePrepare = "/v1/store/prepare"
-	routeStoreCreate  = "/v1/store/create"
-	routeStoreJoin    = "/v1/store/join"
-	routeStoreSync    = "/v1/store/sync"
-	routeStoreFlush   = "/v1/store/flush"
-	routeStoreCheck   = "/v1/store/check"
-	routeStoreResume  = "/v1/store/resume"
-	routeStoreRemove  = "/v1/store/remove"
-)
-
-// prepared is the answer to PrepareStore.
-type prepared struct {
-	Phrase string `json:"phrase"`
-}
-
-func (s *server) storeRoutes(u StoreUser) {
-	s.get(routeStore, without(u.Store))
-	s.post(routeStorePrepare, func(r *http.Request) (any, error) {
-		phrase, err := u.PrepareStore(r.Context(), StoreAccessOf(r.PostForm))
-		return prepared{phrase}, err
-	})
-	s.post(routeStoreCreate, func(r *http.Request) (any, error) {
-		return struct{}{}, u.CreateStore(r.Context(), StoreAccessOf(r.PostForm))
-	})
-	s.post(routeStoreJoin, func(r *http.Request) (any, error) {
-		return u.JoinStore(r.Context(), StoreAccessOf(r.PostForm), r.Form.Get("merge") == "true")
-	})
-	s.post(routeStoreFlush, without(u.FlushStore))
-	s.post(routeStoreCheck, without(u.CheckStore))
-	for route, do := range map[string]func(context.Context) error{
-		routeStoreSync: u.SyncStore, routeStoreResume: u.ResumeStore, routeStoreRemove: u.RemoveStore,
-	} {
-		s.post(route, func(r *http.Request) (any, error) { return struct{}{}, do(r.Context()) })
-	}
-}
-
-// Store calls [StoreUser.Store].
-func (c *Client) Store(ctx context.Context) (Store, error) {
-	return get[Store](ctx, c, routeStore, nil)
-}
-
-// PrepareStore calls [StoreUser.PrepareStore].
-func (c *Client) PrepareStore(ctx context.Context, a StoreAccess) (string, error) {
-	answer, err := post[prepared](ctx, c, routeStorePrepare, a.form())
-	return answer.Phrase, err
-}
-
-// CreateStore calls [StoreUser.CreateStore].
-func (c *Client) CreateStore(ctx context.Context, a StoreAccess) error {
-	return c.call(ctx, http.MethodPost, routeStoreCreate, a.form(), nil)
-}
-
-// JoinStore calls [StoreUser.JoinStore].
-func (c *Client) JoinStore(ctx context.Context, a StoreAccess, merge bool) (StoreJoin, error) {
-	form := a.form()
-	form.Set("merge", strconv.FormatBool(merge))
-	return post[StoreJoin](ctx, c, routeStoreJoin, form)
-}
-
-// SyncStore calls [StoreUser.SyncStore].
-func (c *Client) SyncStore(ctx context.Context) error {
-	return c.call(ctx, http.MethodPost, routeStoreSync, nil, nil)
-}
-
-// FlushStore calls [StoreUser.FlushStore].
-func (c *Client) FlushStore(ctx context.Context) (Store, error) {
-	return post[Store](ctx, c, routeStoreFlush, nil)
-}
-
-// CheckStore calls [StoreUser.CheckStore].
-func (c *Client) CheckStore(ctx context.Context) (StoreCheck, error) {
-	return post[StoreCheck](ctx, c, routeStoreCheck, nil)
-}
-
-// ResumeStore calls [StoreUser.ResumeStore].
-func (c *Client) ResumeStore(ctx context.Context) error {
-	return c.call(ctx, http.MethodPost, routeStoreResume, nil, nil)
-}
-
-// RemoveStore calls [StoreUser.RemoveStore].
-func (c *Client) RemoveStore(ctx context.Context) error {
-	return c.call(ctx, http.MethodPost, routeStoreRemove, nil, nil)
 }

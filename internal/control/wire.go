@@ -6,37 +6,6 @@ import (
 	"net/http"
 )
 
-// The calls of the API.
-const (
-	routeStatus  = "/v1/status"
-	routeWait    = "/v1/wait"
-	routeHistory = "/v1/history"
-	routeHeld    = "/v1/held"
-	routeApprove = "/v1/held/approve"
-	routeRevert  = "/v1/held/revert"
-	routePause   = "/v1/pause"
-	routeResume  = "/v1/resume"
-	routeTree    = "/v1/tree"
-	routeWhy     = "/v1/why"
-	routeCheck   = "/v1/check"
-
-	routeIgnored  = "/v1/ignore"
-	routeIgnore   = "/v1/ignore/add"
-	routeUnignore = "/v1/ignore/remove"
-	routeOwnRules = "/v1/ignore/lines"
-	routeComments = "/v1/ignore/comments"
-)
-
-// counted is the response to approve, revert, ignore and unignore.
-type counted struct {
-	Paths int `json:"paths"`
-}
-
-// resumed is the response to resume.
-type resumed struct {
-	Paused bool `json:"was_paused"`
-}
-
 // failure is the body of every error response.
 type failure struct {
 	Code    string `json:"code"`

@@ -209,7 +209,7 @@ func (n *Node) ServeLogin(ctx context.Context, stream net.Conn) error {
 // ProxyStdio is ServeStdio for a folder with a running daemon. It passes the key and the connection to that daemon.
 // st is the daemon's status. Without Listen, the connection uses its control socket.
 func ProxyStdio(ctx context.Context, daemon *control.Client, st control.Status, in io.Reader, out io.Writer) error {
-	list, err := daemon.Members(ctx)
+	list, err := control.ListMembers(ctx, daemon)
 	if err != nil {
 		return err
 	}
@@ -221,12 +221,12 @@ func ProxyStdio(ctx context.Context, daemon *control.Client, st control.Status, 
 	}
 	g, err := readGreeting(in)
 	if err == nil {
-		err = daemon.Meet(ctx, g.Login)
+		err = control.Meet(ctx, daemon, g.Login)
 	}
 	if err != nil {
 		return err
 	}
-	if _, err := daemon.Trust(ctx, g.Key); err != nil {
+	if _, err := control.Trust(ctx, daemon, g.Key); err != nil {
 		return err
 	}
 	conn, err := dialDaemon(ctx, daemon, st.Listen)

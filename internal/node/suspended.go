@@ -65,7 +65,7 @@ func RefreshFolders(ctx context.Context, store machine.Store) {
 		}
 		calls.Go(func() {
 			if client, err := control.Dial(ctx, socket); err == nil {
-				_ = client.RefreshMachines(ctx)
+				_ = control.RefreshMachines(ctx, client)
 				client.Close()
 			}
 		})

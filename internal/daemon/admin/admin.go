@@ -242,7 +242,7 @@ func leave(ctx context.Context, top string) (told control.Status) {
 	}
 	defer client.Close()
 	st, err := client.Status(ctx)
-	if err != nil || !slices.ContainsFunc(slices.Concat(st.Peers, st.Guests), isConnected) || client.Leave(ctx) != nil {
+	if err != nil || !slices.ContainsFunc(slices.Concat(st.Peers, st.Guests), isConnected) || control.Leave(ctx, client) != nil {
 		return told
 	}
 	return st

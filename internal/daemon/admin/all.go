@@ -22,7 +22,7 @@ type Outcome struct {
 // PauseAll pauses each folder that has a daemon, for a length of time or, with 0, until it is resumed.
 func (m *Manager) PauseAll(ctx context.Context, length time.Duration) ([]Outcome, error) {
 	return m.withAll(ctx, func(ctx context.Context, client *control.Client, o *Outcome) error {
-		paused, err := client.Pause(ctx, length)
+		paused, err := control.Pause(ctx, client, length)
 		if err == nil {
 			o.Paused = &paused
 		}
@@ -33,7 +33,7 @@ func (m *Manager) PauseAll(ctx context.Context, length time.Duration) ([]Outcome
 // ResumeAll resumes each folder that has a daemon.
 func (m *Manager) ResumeAll(ctx context.Context) ([]Outcome, error) {
 	return m.withAll(ctx, func(ctx context.Context, client *control.Client, o *Outcome) (err error) {
-		o.WasPaused, err = client.Resume(ctx)
+		o.WasPaused, err = control.Resume(ctx, client)
 		return err
 	})
 }

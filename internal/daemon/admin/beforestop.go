@@ -18,13 +18,13 @@ type Leftovers struct {
 // PrepareStop has a daemon that is about to be stopped send and upload its last changes, and returns what is left.
 // uploads is called if an upload begins. It reports no error, since the stop does.
 func PrepareStop(ctx context.Context, client *control.Client, uploads func()) (left Leftovers) {
-	_ = client.SendLast(ctx)
+	_ = control.SendLast(ctx, client)
 	status, err := client.Status(ctx)
 	if err == nil && status.Store != nil && status.Store.Running {
 		if !status.Store.Uploaded && status.Paused == nil {
 			uploads()
 		}
-		if store, err := client.FlushStore(ctx); err == nil && !store.Uploaded { // the daemon also uploads while it stops
+		if store, err := control.FlushStore(ctx, client); err == nil && !store.Uploaded { // the daemon also uploads while it stops
 			left.Lacking = health.NotInStore(store)
 		}
 		status, err = client.Status(ctx)

@@ -73,7 +73,7 @@ func yield(ctx context.Context, top string, keys []string) error {
 		return nil
 	}
 	before, _ := locate.Status(ctx, top)
-	if before == nil || locate.WithDaemon(ctx, top, func(client *control.Client) error { return client.Yield(ctx) }) != nil {
+	if before == nil || locate.WithDaemon(ctx, top, func(client *control.Client) error { return control.Yield(ctx, client) }) != nil {
 		return nil // it has exited
 	}
 	for now := before; now != nil && now.Started.Equal(before.Started); now, _ = locate.Status(ctx, top) {
@@ -94,7 +94,7 @@ func (m *Manager) restartOnFailure(ctx context.Context, top string, steps *rollb
 func (m *Manager) reload(ctx context.Context, top string, keys []string, before *control.Status) error {
 	var reopens bool
 	err := locate.WithDaemon(ctx, top, func(client *control.Client) (err error) {
-		reopens, err = client.Reload(ctx, keys)
+		reopens, err = control.Reload(ctx, client, keys)
 		return err
 	})
 	if err != nil || !reopens {

@@ -12,7 +12,7 @@ import (
 func (a *folderAnswer) lastCopies(ctx context.Context, node string) *control.LastCopies {
 	var last control.LastCopies
 	err := a.call(ctx, display.LastCopyTimeout, func(ctx context.Context, client *control.Client) (err error) {
-		last, err = client.LastCopies(ctx, node)
+		last, err = control.GetLastCopies(ctx, client, node)
 		return err
 	})
 	return display.LastCopyWarning(node, last, err)

@@ -141,7 +141,7 @@ func (m *Machines) noteInFolders(folders folderAnswers, plan *machine.Removal) {
 // forget has the folder's daemon forget a node, and records the outcome. If none does, it tells the members itself.
 func (m *Machines) forget(ctx context.Context, a *folderAnswer, f *machine.RemovedFrom) {
 	err := a.call(ctx, forgetTimeout, func(ctx context.Context, client *control.Client) error {
-		forgotten, err := client.Forget(ctx, f.Node)
+		forgotten, err := control.Forget(ctx, client, f.Node)
 		f.Locks, f.Unreached = forgotten.Locks, forgotten.Unreached
 		return err
 	})

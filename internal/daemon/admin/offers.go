@@ -237,7 +237,7 @@ func (m *Manager) awaitDelivery(ctx context.Context, id string) string {
 
 // refresh has the daemon of the folder top act on the stored offers.
 func refresh(ctx context.Context, top string) error {
-	return locate.WithDaemon(ctx, top, func(client *control.Client) error { return client.RefreshOffers(ctx) })
+	return locate.WithDaemon(ctx, top, func(client *control.Client) error { return control.RefreshOffers(ctx, client) })
 }
 
 // Offers implements web.Manager.
@@ -279,7 +279,7 @@ func (m *Manager) settle(ctx context.Context, o offers.Offer, state string) erro
 		return p.State != ""
 	})
 	// A stopped daemon notifies the peer when it next connects.
-	_ = m.withNode(ctx, o.Carrier, func(client *control.Client) error { return client.RefreshOffers(ctx) })
+	_ = m.withNode(ctx, o.Carrier, func(client *control.Client) error { return control.RefreshOffers(ctx, client) })
 	return err
 }
 

@@ -137,7 +137,7 @@ func (c *changes) askRestorable(ctx context.Context, client *control.Client, pee
 		if it.asked == state {
 			continue
 		}
-		if deleted, err := client.Deleted(ctx, it.Event.Path); err == nil {
+		if deleted, err := control.ListDeleted(ctx, client, it.Event.Path); err == nil {
 			it.Restorable = slices.ContainsFunc(deleted.Files, func(f control.DeletedFile) bool { return f.Version != nil })
 			it.asked = state
 		}

@@ -63,7 +63,7 @@ func selected(r *http.Request, all []control.Conflict) (list []control.Conflict)
 }
 
 func (s *Server) listConflicts(r *http.Request, client *control.Client) (any, error) {
-	all, err := s.conflicts.get(r, 0, func() ([]control.Conflict, error) { return client.Conflicts(r.Context(), "") })
+	all, err := s.conflicts.get(r, 0, func() ([]control.Conflict, error) { return control.ListConflicts(r.Context(), client, "") })
 	list := selected(r, all)
 	page := conflictPage{Total: len(list), Authors: []author{}}
 	page.Rows, page.Offset = pageOf(r, list)
@@ -108,8 +108,13 @@ func (ch choice) winner(c control.Conflict) (string, error) {
 // modified returns when a version was last edited. Its Time is when it was synced, which may be much later.
 func modified(v control.ConflictVersion) time.Time { return *cmp.Or(v.MTime, &v.Time) }
 
+// A resolver is the part of a control.Client that resolves a conflict.
+type resolver interface {
+	Resolve(ctx context.Context, path string, keep control.Keep) (control.Resolved, error)
+}
+
 // resolve resolves one conflict. It names each copy, so it leaves a copy alone that has arrived since c was listed.
-func (ch choice) resolve(ctx context.Context, d control.Resolver, c control.Conflict) error {
+func (ch choice) resolve(ctx context.Context, d resolver, c control.Conflict) error {
 	if c.Repository != nil && ch.keep != "both" { // file by file, the index and the branches could be of different sides
 		return errors.New("it is a git repository: follow the steps that are listed with it")
 	}
@@ -140,7 +145,7 @@ func (ch choice) resolve(ctx context.Context, d control.Resolver, c control.Conf
 	return nil
 }
 
-func (ch choice) resolveSplit(ctx context.Context, d control.Resolver, c control.Conflict) error {
+func (ch choice) resolveSplit(ctx context.Context, d resolver, c control.Conflict) error {
 	keep := control.Keep(ch.keep)
 	switch {
 	case ch.keep == "both":
@@ -177,7 +182,7 @@ func resolveConflicts(r *http.Request, client *control.Client) (any, error) {
 	if len(r.Form["path"]) == 1 { // spares a search of the whole folder
 		below = r.FormValue("path")
 	}
-	all, err := client.Conflicts(r.Context(), below)
+	all, err := control.ListConflicts(r.Context(), client, below)
 	if err != nil {
 		return nil, err
 	}
@@ -222,7 +227,7 @@ type part struct {
 // merge aligns the current version of a file with its conflict copy "path".
 func merge(r *http.Request, client *control.Client) (any, error) {
 	ctx, path := r.Context(), r.FormValue("path")
-	one, err := client.Conflict(ctx, path)
+	one, err := control.GetConflict(ctx, client, path)
 	if err != nil {
 		return nil, err
 	}
@@ -235,13 +240,13 @@ func merge(r *http.Request, client *control.Client) (any, error) {
 		return sides{Conflict: one}, nil
 	}
 	var mine, theirs, base bytes.Buffer
-	if err := client.ConflictText(ctx, one.Mine.Path, &mine); err != nil {
+	if err := control.ConflictText(ctx, client, one.Mine.Path, &mine); err != nil {
 		return nil, err
 	}
-	if err := client.ConflictText(ctx, path, &theirs); err != nil {
+	if err := control.ConflictText(ctx, client, path, &theirs); err != nil {
 		return nil, err
 	}
-	out := sides{Conflict: one, Base: client.ConflictBase(ctx, path, &base) == nil}
+	out := sides{Conflict: one, Base: control.ConflictBase(ctx, client, path, &base) == nil}
 	var from []byte
 	if out.Base {
 		from = append([]byte{}, base.Bytes()...)

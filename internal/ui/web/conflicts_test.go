@@ -12,7 +12,6 @@ import (
 
 // A recorder notes how each copy is resolved, and fails for one of them.
 type recorder struct {
-	control.Resolver
 	calls []string
 	fail  string
 }

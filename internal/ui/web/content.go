@@ -35,12 +35,12 @@ func sourceOf(r *http.Request) (s source, err error) {
 // copyTo writes the content to w.
 func (s source) copyTo(ctx context.Context, client *control.Client, w io.Writer) error {
 	if !s.Time.IsZero() {
-		return client.ReadVersion(ctx, control.Version(s), w)
+		return control.ReadVersion(ctx, client, control.Version(s), w)
 	}
 	f, err := openCurrent(ctx, client, s.Path)
 	if errors.Is(err, control.ErrNotFound) { // a version in a conflict may not be synced yet
-		if _, other := client.Conflict(ctx, s.Path); other == nil {
-			return client.ConflictText(ctx, s.Path, w)
+		if _, other := control.GetConflict(ctx, client, s.Path); other == nil {
+			return control.ConflictText(ctx, client, s.Path, w)
 		}
 	}
 	if err != nil {

@@ -36,9 +36,9 @@ type deletedRow struct {
 func (s *Server) deletedFiles(r *http.Request, client *control.Client, rows int) (control.DeletedFiles, error) {
 	return s.deleted.get(r, rows, func() (control.DeletedFiles, error) {
 		if rows == 0 {
-			return client.Deleted(r.Context(), r.FormValue("path"))
+			return control.ListDeleted(r.Context(), client, r.FormValue("path"))
 		}
-		return client.LastDeleted(r.Context(), r.FormValue("path"), rows)
+		return control.LastDeleted(r.Context(), client, r.FormValue("path"), rows)
 	})
 }
 

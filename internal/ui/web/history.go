@@ -21,7 +21,7 @@ type found struct {
 
 // searchHistory searches this machine's history for paths that contain "search".
 func searchHistory(r *http.Request, client *control.Client) (any, error) {
-	kept, err := client.History(r.Context(), "")
+	kept, err := control.ListHistory(r.Context(), client, "")
 	matches := searcher(r)
 	kept = slices.DeleteFunc(kept, func(k control.HistoryVersion) bool { return !matches(k.Path) })
 	slices.SortStableFunc(kept, func(a, b control.HistoryVersion) int { return b.Time.Compare(a.Time) })
@@ -88,14 +88,14 @@ func versionsAt(ctx context.Context, client *control.Client, top string, paths i
 	var all control.AllHistory
 	var err error
 	if paths == 0 {
-		all, err = client.AllHistory(ctx, top)
+		all, err = control.ListAllHistory(ctx, client, top)
 	} else {
-		all, err = client.LastVersions(ctx, top, paths)
+		all, err = control.LastVersions(ctx, client, top, paths)
 	}
 	if err != nil || top == "" {
 		return all, err
 	}
-	copies, err := client.ConflictCopies(ctx, top)
+	copies, err := control.ConflictCopies(ctx, client, top)
 	for _, k := range copies {
 		if !slices.ContainsFunc(all.Versions, func(v control.Version) bool { return v.StoredAs == k.Path }) {
 			all.Versions = append(all.Versions, control.Version{HistoryVersion: k, StoredAs: k.Path})

@@ -79,7 +79,7 @@ func patternLines(text string) []string {
 
 // currentRules returns the rules to edit, in which the own patterns have their comments.
 func currentRules(r *http.Request, e ruleEditor) (any, error) {
-	lines, err := e.client.OwnRules(r.Context())
+	lines, err := control.OwnRules(r.Context(), e.client)
 	return ignorefile.Set{Shared: e.now.Shared, Own: append([]string{}, lines...)}, err
 }
 
@@ -115,7 +115,7 @@ func saveRules(r *http.Request, e ruleEditor) (any, error) {
 		for line := range strings.Lines(own) {
 			lines = append(lines, strings.TrimRight(line, "\r\n"))
 		}
-		if err := e.client.CommentOwnRules(ctx, lines); err != nil {
+		if err := control.CommentOwnRules(ctx, e.client, lines); err != nil {
 			return nil, err
 		}
 	}

@@ -36,7 +36,7 @@ func searcher(r *http.Request) func(path string) bool {
 func listFiles(r *http.Request, client *control.Client) (any, error) {
 	q := control.BrowseQuery{Path: r.FormValue("path"), Search: r.FormValue("search"), Limit: pageSize}
 	q.Offset, _ = strconv.Atoi(r.FormValue("offset")) // 0 if it is absent
-	return client.Browse(r.Context(), q)
+	return control.Browse(r.Context(), client, q)
 }
 
 // A snapshot keeps the last long list that a daemon has returned, so that paging and searching do not ask for it again.

@@ -110,11 +110,11 @@ func look(ctx context.Context, client *control.Client, want detail, recent *chan
 		return f, nil
 	}
 	if st.Conflicts > 0 && want.conflicts {
-		if list, err := client.Conflicts(ctx, ""); err == nil {
+		if list, err := control.ListConflicts(ctx, client, ""); err == nil {
 			f.Conflicts = list
 		}
 	}
-	if list, err := client.Members(ctx); err == nil {
+	if list, err := control.ListMembers(ctx, client); err == nil {
 		f.Members = append(f.Members, list...)
 	}
 	if !want.activity {

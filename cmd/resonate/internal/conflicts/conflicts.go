@@ -133,7 +133,7 @@ func newestOf(c control.Conflict) (string, error) {
 
 // Archived returns the conflict copies of a file that are in this machine's history, where they have their own names.
 func Archived(ctx context.Context, client *control.Client, file string) ([]control.Version, error) {
-	kept, err := client.ConflictCopies(ctx, file)
+	kept, err := control.ConflictCopies(ctx, client, file)
 	var copies []control.Version
 	for _, k := range kept {
 		copies = append(copies, control.Version{HistoryVersion: k})

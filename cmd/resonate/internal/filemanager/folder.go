@@ -166,7 +166,7 @@ func (d *daemon) looks(ctx context.Context, dir string) map[string]look {
 	if !inside && len(tops) == 0 {
 		return nil
 	}
-	view, err := d.client.Directory(ctx, rel)
+	view, err := control.ViewDirectory(ctx, d.client, rel)
 	if err != nil {
 		return nil
 	}

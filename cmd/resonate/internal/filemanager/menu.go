@@ -164,9 +164,9 @@ func (s *server) do(ctx context.Context, action string, t target) (err error) {
 	case unlockEntry.Action:
 		err = t.unlock(ctx)
 	case pinEntry.Action:
-		_, err = t.client.Pin(ctx, []string{t.rel})
+		_, err = control.Pin(ctx, t.client, []string{t.rel})
 	case unpinEntry.Action:
-		_, err = t.client.Unpin(ctx, []string{t.rel})
+		_, err = control.Unpin(ctx, t.client, []string{t.rel})
 	case keepEntry.Action:
 		err = t.client.Select(ctx, control.SelectionChange{Add: []string{t.rel}})
 	case freeEntry.Action:
