@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/crypto/ssh"
+
+	"resonate/pkg/timers"
 )
 
 // dialler keeps one peer connected: either whichever node answers at a configured address, or a given member at any of
@@ -23,7 +25,7 @@ type dialler struct {
 	wake   chan struct{}
 
 	// Used only by keepDialling.
-	pause  backoff
+	pause  timers.Backoff
 	paused time.Time // when the pause before this attempt began; zero if there was none, or it was cut short
 	ended  error     // why the last session ended, until the next attempt
 	direct *link     // the first connection of the next session, if this side ended it
@@ -110,7 +112,7 @@ func (m *Mesh) connect(ctx context.Context, d *dialler) error {
 	}
 	d.ended = c.err
 	if d.direct != nil || c.lasted >= m.endpoint.timing.settled && stateAfter(c.err) != Refused {
-		d.pause.reset()
+		d.pause.Reset()
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		d.state.Err = nil // a refusal before this session, such as for a pause, does not explain its end
@@ -196,7 +198,7 @@ func (m *Mesh) waitToRedial(ctx context.Context, d *dialler, err error) {
 	var over <-chan time.Time
 	p := PeerState{State: state, Err: err}
 	if !errors.Is(err, errNoAddress) {
-		wait := d.pause.next(within)
+		wait := nextRedial(&d.pause, within)
 		p.NextTry = time.Now().Add(wait)
 		if later := postponedUntil(err); time.Until(later) > 0 {
 			p.NextTry = later.Add(wait) // the dials before that do nothing
@@ -209,7 +211,7 @@ func (m *Mesh) waitToRedial(ctx context.Context, d *dialler, err error) {
 	case <-over:
 		d.paused = began
 	case <-d.wake:
-		d.pause.reset()
+		d.pause.Reset()
 	case <-ctx.Done():
 	}
 }
@@ -500,17 +502,12 @@ func (m *Mesh) whyRefused(c *claim, err error) error {
 	return fmt.Errorf("set up session: %w", err)
 }
 
-// backoff computes growing delays between attempts. The zero value is ready to use.
-type backoff struct{ last time.Duration }
-
 // span is the range of a backoff's delays.
 type span struct{ least, most time.Duration }
 
-// next returns the delay before the next attempt: 1.6 times the last one, clamped to within. It adds up to 20% of
+// nextRedial returns the delay before the next attempt: 1.6 times the last one, clamped to within. It adds up to 20% of
 // jitter either way, so that nodes that were disconnected at the same instant do not retry in step.
-func (b *backoff) next(within span) time.Duration {
-	b.last = min(max(b.last*8/5, within.least), within.most)
-	return b.last*4/5 + rand.N(b.last*2/5+1)
+func nextRedial(b *timers.Backoff, within span) time.Duration {
+	pause := b.NextBy(160, within.least, within.most)
+	return pause*4/5 + rand.N(pause*2/5+1)
 }
-
-func (b *backoff) reset() { b.last = 0 }

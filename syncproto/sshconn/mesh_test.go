@@ -16,6 +16,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"resonate/internal/test/level"
+	"resonate/pkg/timers"
 )
 
 func TestBothDialAtOnce(t *testing.T) {
@@ -283,17 +284,17 @@ func TestBadAddresses(t *testing.T) {
 
 func TestBackoff(t *testing.T) {
 	within := span{100 * time.Millisecond, 10 * time.Second}
-	var b backoff
+	var b timers.Backoff
 	want := float64(within.least)
 	for i := range 20 {
-		got := float64(b.next(within))
+		got := float64(nextRedial(&b, within))
 		if got < 0.79*want || got > 1.21*want {
 			t.Errorf("pause %d: got %v, want about %v", i, time.Duration(got), time.Duration(want))
 		}
 		want = min(want*1.6, float64(within.most))
 	}
-	b.reset()
-	if got := b.next(within); got > 120*time.Millisecond {
+	b.Reset()
+	if got := nextRedial(&b, within); got > 120*time.Millisecond {
 		t.Errorf("after reset: got %v", got)
 	}
 }

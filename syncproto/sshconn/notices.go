@@ -5,6 +5,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"resonate/pkg/timers"
 )
 
 const (
@@ -18,7 +20,7 @@ type noticeKey struct{ who, what string }
 
 type notice struct {
 	next  time.Time
-	pause time.Duration
+	pause timers.Backoff
 }
 
 // notices rate-limits repeated log lines. It allows the first, then one after a minute, two, four, and so on up to an
@@ -39,7 +41,7 @@ func (n *notices) due(who, what string, now time.Time) bool {
 	}
 	if !ok && len(n.seen) >= maxNotices {
 		// Forget events that have not recurred for one more pause after they became due.
-		maps.DeleteFunc(n.seen, func(_ noticeKey, old notice) bool { return now.After(old.next.Add(old.pause)) })
+		maps.DeleteFunc(n.seen, func(_ noticeKey, old notice) bool { return now.After(old.next.Add(old.pause.Last())) })
 		if len(n.seen) >= maxNotices {
 			return false
 		}
@@ -47,8 +49,8 @@ func (n *notices) due(who, what string, now time.Time) bool {
 	if n.seen == nil {
 		n.seen = make(map[noticeKey]notice)
 	}
-	pause := min(max(2*have.pause, noticeFirstPause), noticeMaxPause)
-	n.seen[key] = notice{next: now.Add(pause), pause: pause}
+	have.next = now.Add(have.pause.Next(noticeFirstPause, noticeMaxPause))
+	n.seen[key] = have
 	return true
 }
 

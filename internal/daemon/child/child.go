@@ -18,6 +18,7 @@ import (
 	"resonate/internal/ui/failure"
 	"resonate/internal/ui/terminal"
 	"resonate/pkg/sys/process"
+	"resonate/pkg/timers"
 )
 
 // Program is a command that is run for the user.
@@ -110,8 +111,9 @@ func (r *Process) waitForGroup(code int) {
 	if code == ExitSignalBase+int(syscall.SIGTERM) && !r.signaled.Load() && r.scope == process.Background {
 		r.Terminate() // someone else sent it, perhaps not to the whole group
 	}
-	for pause := time.Millisecond; r.signaled.Load() && r.group.Runs(); pause = min(2*pause, 200*time.Millisecond) {
-		time.Sleep(pause)
+	var pause timers.Backoff
+	for r.signaled.Load() && r.group.Runs() {
+		time.Sleep(pause.Next(time.Millisecond, 200*time.Millisecond))
 	}
 }
 

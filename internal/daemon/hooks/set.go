@@ -145,7 +145,7 @@ func (s *Set) listen(ctx context.Context) {
 func (s *Set) work(ctx context.Context, w *worker) {
 	file := statefile.HookDone.For(w.Name)
 	done, _ := file.Read(s.state) // without it, the hook runs
-	retry, pause := time.AfterFunc(lastRetry, w.trigger.Fire), firstRetry
+	retry, pause := time.AfterFunc(lastRetry, w.trigger.Fire), timers.Backoff{}
 	retry.Stop()
 	defer retry.Stop()
 	for failed := false; w.trigger.Wait(ctx) == nil; s.locked(func() { w.status.State = "idle" }) {
@@ -173,11 +173,10 @@ func (s *Set) work(ctx context.Context, w *worker) {
 		if failed = err != nil; failed {
 			result.Error, result.Output = control.ErrorText(err), output
 			s.log.Warn("a hook has failed", "hook", w.Name, "cause", result.Error, "output", output)
-			retry.Reset(pause)
-			pause = min(2*pause, lastRetry)
+			retry.Reset(pause.Next(firstRetry, lastRetry))
 		} else {
 			s.log.Info("a hook has run", "hook", w.Name)
-			pause = firstRetry
+			pause.Reset()
 		}
 		s.locked(func() { w.status = result })
 	}

@@ -67,7 +67,8 @@ func (h *host) pathOf(name string) string {
 // keep calls attempt until that ends without an error, ctx is done, or the folder is no longer wanted.
 func (g *hostedFolder) keep(ctx context.Context, attempt func() error, wanted func() bool) {
 	defer g.set(Stopped, nil)
-	for pause := firstPause; ctx.Err() == nil; pause = min(2*pause, lastPause) {
+	var pause timers.Backoff
+	for ctx.Err() == nil {
 		began := time.Now()
 		err := attempt()
 		if err == nil {
@@ -81,9 +82,9 @@ func (g *hostedFolder) keep(ctx context.Context, attempt func() error, wanted fu
 			g.log.Error("the folder does not sync, and is tried again: "+control.ErrorText(err), "remedy", failure.Advice(err))
 		}
 		if time.Since(began) > 10*lastPause {
-			pause = firstPause
+			pause.Reset()
 		}
-		if timers.Sleep(ctx, timers.UntilTick(pause)) != nil || !wanted() {
+		if timers.Sleep(ctx, timers.UntilTick(pause.Next(firstPause, lastPause))) != nil || !wanted() {
 			return
 		}
 	}

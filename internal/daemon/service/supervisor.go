@@ -28,15 +28,16 @@ type Supervisor struct {
 // Run returns when the host has exited with 0 or is no longer wanted. When ctx is done, it terminates the host.
 func (s Supervisor) Run(ctx context.Context) {
 	var failed error
-	for pause := firstPause; s.Wanted(); pause = min(2*pause, lastPause) {
+	var pause timers.Backoff
+	for s.Wanted() {
 		if failed != nil {
 			fmt.Fprintf(logWriter(s.Log), "time=%s level=ERROR msg=\"restarting the host\" err=%q\n", time.Now().Format(time.RFC3339), failed)
 		}
 		began := time.Now()
 		if failed = s.runOnce(ctx); time.Since(began) > 10*lastPause {
-			pause = firstPause
+			pause.Reset()
 		}
-		if failed == nil || timers.Sleep(ctx, pause) != nil {
+		if failed == nil || timers.Sleep(ctx, pause.Next(firstPause, lastPause)) != nil {
 			return
 		}
 	}

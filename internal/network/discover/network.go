@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/pion/mdns/v2"
+
+	"resonate/pkg/timers"
 )
 
 const (
@@ -31,7 +33,7 @@ type network struct {
 	mu         sync.Mutex
 	responders map[netip.Addr]*responder // by place.only: there is one, unless nodes listen on different addresses
 	searched   time.Time
-	pause      time.Duration // from then to the next search
+	pause      timers.Backoff // from then to the next search
 }
 
 // A presence is a node that takes part now.
@@ -73,8 +75,9 @@ func (w *network) attend(p presence, hear func(mdns.ServiceEvent, interfaces, ti
 	if now.Sub(r.lookedAt) >= lookInterval/2 {
 		w.renew(r, p, hear, now)
 	}
-	if p.missing && r.conn != nil && now.Sub(w.searched) >= max(w.pause, firstPause)-lookInterval/2 {
-		w.searched, w.pause = now, min(max(2*w.pause, firstPause), lastPause)
+	if p.missing && r.conn != nil && now.Sub(w.searched) >= max(w.pause.Last(), firstPause)-lookInterval/2 {
+		w.searched = now
+		w.pause.Next(firstPause, lastPause)
 		for _, r := range w.responders {
 			r.search(p.log)
 		}
@@ -85,7 +88,7 @@ func (w *network) attend(p presence, hear func(mdns.ServiceEvent, interfaces, ti
 func (w *network) resetBackoff() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.pause = 0
+	w.pause.Reset()
 }
 
 // leave ends the announcement of a node, if there is one. The last node closes the sockets.
@@ -116,7 +119,7 @@ func (w *network) renew(r *responder, p presence, hear func(mdns.ServiceEvent, i
 	where := find(r.where.only)
 	moved := !r.lookedAt.IsZero() && !where.equal(r.where)
 	if r.lookedAt = now; moved {
-		w.pause = 0
+		w.pause.Reset()
 	} else if r.conn != nil && now.Before(r.tagUntil) {
 		return
 	}

@@ -19,6 +19,7 @@ import (
 	"resonate/internal/control"
 	"resonate/internal/network/members"
 	"resonate/merkle"
+	"resonate/pkg/timers"
 	"resonate/syncproto/sshconn"
 )
 
@@ -262,12 +263,13 @@ func (a *Agent) Serve(ctx context.Context, s *sshconn.Session, peer string, rout
 		return err
 	})
 	var sent []byte
-	for delay := firstRetry; ; {
+	var pause timers.Backoff
+	for {
 		changed := a.nextChange()
 		var retry <-chan time.Time
 		if err := a.send(ctx, s, p, &sent); err != nil {
 			a.Log.Debug("cannot send offers", "peer", peer, "err", err)
-			retry, delay = time.After(delay), min(2*delay, lastRetry)
+			retry = time.After(pause.Next(firstRetry, lastRetry))
 		}
 		select {
 		case <-ctx.Done():

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"resonate/merkle"
+	"resonate/pkg/timers"
 )
 
 // A user may save a file and close the laptop while a long download or upload runs. So this file lets this machine's
@@ -162,25 +163,24 @@ func (s *Store) wantNext(ctx context.Context) (stop func()) {
 	return func() { cancel(); watching.Wait() }
 }
 
-// A backoff says when something that has failed is tried again.
-type backoff struct {
+// A retryPlan says when something that has failed is tried again.
+type retryPlan struct {
 	at    time.Time // zero: no try is planned
-	pause time.Duration
+	pause timers.Backoff
 }
 
 // plan plans a try, unless one is still to come. The pauses double from a second, if a poll is a minute.
-func (b *backoff) plan(poll time.Duration) {
+func (b *retryPlan) plan(poll time.Duration) {
 	if !b.waits() {
-		b.pause = min(max(2*b.pause, poll/60), retryPolls*poll)
-		b.at = time.Now().Add(b.pause)
+		b.at = time.Now().Add(b.pause.Next(poll/60, retryPolls*poll))
 	}
 }
 
-func (b *backoff) waits() bool { return time.Now().Before(b.at) }
-func (b *backoff) isDue() bool { return !b.at.IsZero() && !b.waits() }
+func (b *retryPlan) waits() bool { return time.Now().Before(b.at) }
+func (b *retryPlan) isDue() bool { return !b.at.IsZero() && !b.waits() }
 
 // timer returns a channel that is ready when the try is due, or nil.
-func (b *backoff) timer() <-chan time.Time {
+func (b *retryPlan) timer() <-chan time.Time {
 	if b.at.IsZero() {
 		return nil
 	}

@@ -35,7 +35,7 @@ type replayState struct {
 	consulted    bool       // a replica that is joining has set its outdated files aside
 
 	refused map[format.Name]error // the packs that the plays go without: see unreadablepacks.go
-	reread  backoff               // when to retry the refused packs, and those that may arrive late
+	reread  retryPlan             // when to retry the refused packs, and those that may arrive late
 	sound   map[string]time.Time  // when this machine has read the packs that others could not, by name
 }
 

@@ -26,7 +26,7 @@ const (
 func (s *Store) round(ctx context.Context) error {
 	_, waiting, err := s.o.Replica.Export(ctx, nil)
 	if errors.Is(err, control.ErrPaused) {
-		s.again = backoff{}
+		s.again = retryPlan{}
 		s.writeLastInPause(ctx)
 		return err
 	}
@@ -50,9 +50,9 @@ func (s *Store) noteRound(ctx context.Context, err error) {
 	s.failure, s.interrupted = nil, false
 	switch {
 	case errors.Is(err, control.ErrPaused):
-		s.again = backoff{}
+		s.again = retryPlan{}
 	case errors.Is(err, errInterrupted):
-		s.again = backoff{}
+		s.again = retryPlan{}
 		s.again.plan(s.o.Poll)
 	case err != nil:
 		s.failure, s.present = err, false
@@ -61,15 +61,15 @@ func (s *Store) noteRound(ctx context.Context, err error) {
 			s.assess(ctx)
 		}
 	case s.reread.at.IsZero():
-		s.again, s.reread = backoff{}, backoff{}
+		s.again, s.reread = retryPlan{}, retryPlan{}
 	default:
-		s.again = backoff{at: s.reread.at}
+		s.again = retryPlan{at: s.reread.at}
 	}
 }
 
 // fullRound is a round for which a user waits. It tries everything again.
 func (s *Store) fullRound(ctx context.Context) error {
-	s.retryAt, s.rewrite = time.Time{}, backoff{}
+	s.retryAt, s.rewrite = time.Time{}, retryPlan{}
 	return s.round(ctx)
 }
 
@@ -180,7 +180,7 @@ func (s *Store) tryWriting(ctx context.Context, write func(context.Context) erro
 	case s.unfinished: // the packs may still fail
 		s.rewrite.at = time.Time{}
 	default:
-		s.rewrite = backoff{}
+		s.rewrite = retryPlan{}
 	}
 	return err
 }

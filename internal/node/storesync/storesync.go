@@ -57,7 +57,7 @@ type Store struct {
 	retryAt  time.Time // when the next round tries again what has failed
 	waiting  int       // paths that waited for a content in the last round
 	failure  error     // of the last round
-	again    backoff   // when to run the next round ahead of the poll
+	again    retryPlan // when to run the next round ahead of the poll
 
 	mu             sync.Mutex
 	status         Status
@@ -130,7 +130,7 @@ func (s *Store) awaitWork(ctx context.Context) request {
 				continue
 			}
 		case <-s.wake:
-			s.again = backoff{} // the network may need a few seconds more
+			s.again = retryPlan{} // the network may need a few seconds more
 			s.retryAt = time.Time{}
 		case <-again:
 		case <-poll:

@@ -39,7 +39,7 @@ type writeState struct {
 	listsAhead map[merkle.Hash]merkle.BlockList // the block lists that were read ahead for the next write
 	urgent     bool                             // long work was interrupted for the next write
 	overtook   bool                             // the last write has uploaded only small changes
-	rewrite    backoff                          // when to retry a failed write
+	rewrite    retryPlan                        // when to retry a failed write
 }
 
 // errNotRecovered keeps a machine that was restored from a backup from replacing a head that has more than it has.

@@ -93,7 +93,8 @@ func (l *Locker) free(ctx context.Context, key locking.RequestID, scopes []locki
 // awaitGone waits until the table has no claim for the request. The error wraps ErrNotHeld if the claim ended other
 // than by a release.
 func (l *Locker) awaitGone(ctx context.Context, key locking.RequestID) error {
-	for pause := time.Millisecond; ; pause = min(2*pause, 100*time.Millisecond) {
+	var pause timers.Backoff
+	for {
 		switch c, fate, err := l.lockService.Claim(ctx, key); {
 		case err != nil:
 			return control.ErrNoMajority
@@ -102,7 +103,7 @@ func (l *Locker) awaitGone(ctx context.Context, key locking.RequestID) error {
 		case c == nil:
 			return nil
 		}
-		if err := timers.Sleep(ctx, pause); err != nil {
+		if err := timers.Sleep(ctx, pause.Next(time.Millisecond, 100*time.Millisecond)); err != nil {
 			return fmt.Errorf("%w: %w", control.ErrTimeout, err)
 		}
 	}

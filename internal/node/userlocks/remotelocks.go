@@ -21,7 +21,8 @@ const elsewherePause = 100 * time.Millisecond
 // elsewhere waits for the outcome of a request that was first made through another node. over is true if the request
 // has ended; repeating it then shows how.
 func (l *Locker) elsewhere(ctx context.Context, id locking.RequestID, q control.LockRequest, asked time.Time) (lock control.Lock, over bool, err error) {
-	for pause := time.Millisecond; ; pause = min(2*pause, elsewherePause) {
+	var pause timers.Backoff
+	for {
 		c, _, err := l.lockService.Claim(ctx, id)
 		switch {
 		case errors.Is(err, lockservice.ErrEnded), err != nil && time.Since(asked) > q.Wait:
@@ -34,7 +35,7 @@ func (l *Locker) elsewhere(ctx context.Context, id locking.RequestID, q control.
 		case c.Held:
 			return l.lockOf(*c), false, nil
 		}
-		if err := timers.Sleep(ctx, pause); err != nil {
+		if err := timers.Sleep(ctx, pause.Next(time.Millisecond, elsewherePause)); err != nil {
 			return lock, false, err
 		}
 	}

@@ -108,8 +108,9 @@ func (ds *documents) resume(ctx context.Context) {
 		return false
 	})
 	listed := false
-	for pause := followRetry; !listed || len(earlier) > 0; pause = min(2*pause, checkInterval) {
-		if timers.Sleep(ctx, pause) != nil {
+	var pause timers.Backoff
+	for !listed || len(earlier) > 0 {
+		if timers.Sleep(ctx, pause.Next(followRetry, checkInterval)) != nil {
 			return
 		}
 		if !listed && ds.l.lockService.Guaranteed() {

@@ -50,7 +50,7 @@ type transport struct {
 
 	mu        sync.Mutex
 	region    string
-	pause     time.Duration
+	pause     timers.Backoff
 	notBefore time.Time
 }
 
@@ -216,11 +216,11 @@ func (t *transport) pace(resp *http.Response) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if resp.StatusCode != http.StatusServiceUnavailable && resp.StatusCode != http.StatusTooManyRequests {
-		t.pause = 0
+		t.pause.Reset()
 		return
 	}
-	t.pause = min(max(2*t.pause, minPause, retryAfter(resp.Header.Get("Retry-After"))), maxPause)
-	t.notBefore = time.Now().Add(t.pause)
+	least := max(minPause, retryAfter(resp.Header.Get("Retry-After")))
+	t.notBefore = time.Now().Add(t.pause.Next(least, maxPause))
 }
 
 // retryAfter reads the header of that name, which has seconds or a date.

@@ -5,6 +5,8 @@ package winfs
 import (
 	"sync"
 	"time"
+
+	"resonate/pkg/timers"
 )
 
 const (
@@ -32,8 +34,9 @@ func Retry(name string, inUse func(error) bool, do func() error) error {
 		return err
 	}
 	deadline := time.Now().Add(maxWaitFor(name))
-	for pause := time.Millisecond; time.Now().Before(deadline); pause = min(2*pause, shortTimeout) {
-		time.Sleep(min(pause, time.Until(deadline)))
+	var pause timers.Backoff
+	for time.Now().Before(deadline) {
+		time.Sleep(min(pause.Next(time.Millisecond, shortTimeout), time.Until(deadline)))
 		if err = do(); err == nil || !inUse(err) {
 			return err
 		}

@@ -49,21 +49,22 @@ func (g *Guard) Elect(ctx context.Context, q control.LockRequest) error {
 // survives a restart of its daemon. Only an invalid request is final.
 func awaitTurn(ctx context.Context, g *Guard, q control.LockRequest) (held heldLock, err error) {
 	reported := ""
-	for pause := electPause; ; pause = min(2*pause, electMaxPause) {
+	var pause timers.Backoff
+	for {
 		begin := time.Now()
 		held, err = g.acquire(ctx, q)
 		switch {
 		case err == nil || ctx.Err() != nil || errors.Is(err, control.ErrBadArgument):
 			return held, err
 		case errors.Is(err, control.ErrHeldElsewhere) && time.Since(begin) >= ElectWait:
-			pause = electPause / 2 // we have waited
+			pause.Reset() // we have waited
 			continue
 		}
 		if text := err.Error(); text != reported {
 			reported = text
 			g.warnf("%s: waiting: %v", display.Resource(q.Resource), err)
 		}
-		if timers.Sleep(ctx, pause) != nil {
+		if timers.Sleep(ctx, pause.Next(electPause, electMaxPause)) != nil {
 			return held, ctx.Err()
 		}
 	}

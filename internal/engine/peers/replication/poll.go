@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"resonate/internal/engine/peers/session"
+	"resonate/pkg/timers"
 )
 
 // This file repeats the question of ask.go with a back-off, for a command that waits until nodes store a path.
@@ -26,7 +27,7 @@ type Poll struct {
 type polled struct {
 	lacks  string // why the node does not count as a copy; empty if it does
 	asking bool
-	rest   time.Duration
+	rest   timers.Backoff
 	next   time.Time // when it may be asked again
 }
 
@@ -60,6 +61,5 @@ func (n *polled) take(v Verdict) {
 	if n.lacks = v.Cause; v.Has == Yes {
 		n.lacks = ""
 	}
-	n.rest = min(max(2*n.rest, firstDelay), lastDelay)
-	n.asking, n.next = false, time.Now().Add(n.rest)
+	n.asking, n.next = false, time.Now().Add(n.rest.Next(firstDelay, lastDelay))
 }

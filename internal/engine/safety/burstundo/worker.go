@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"resonate/internal/engine/state/loop"
+	"resonate/pkg/timers"
 )
 
 // This file undoes the changes that are due, in the background, and retries until all are done. burstundo.go describes
@@ -28,15 +29,15 @@ type Worker struct {
 	Restore func(ctx context.Context, changes map[string]Change) (done map[string]bool, err error)
 
 	running bool
-	retry   time.Duration // 0: the next try is made at once
+	retry   timers.Backoff // zero: the next try is made at once
 	retryAt time.Time
 }
 
 // Wake cancels the delay before the next try. Call it after a revert, and when a peer connects.
-func (w *Worker) Wake() { w.retry, w.retryAt = 0, time.Time{} }
+func (w *Worker) Wake() { w.retry, w.retryAt = timers.Backoff{}, time.Time{} }
 
 // Busy reports whether a try is running, or is about to.
-func (w *Worker) Busy() bool { return w.running || w.retry == 0 && w.List.due > 0 }
+func (w *Worker) Busy() bool { return w.running || w.retry.Last() == 0 && w.List.due > 0 }
 
 // StartWhenDue begins a try when it is time.
 func (w *Worker) StartWhenDue(now time.Time) {
@@ -48,7 +49,8 @@ func (w *Worker) StartWhenDue(now time.Time) {
 		return
 	}
 	changes := maps.Collect(w.List.Due())
-	w.running, w.retry = true, min(max(2*w.retry, firstRetry), lastRetry)
+	w.running = true
+	w.retry.Next(firstRetry, lastRetry)
 	w.Loop.Go(func() {
 		done, err := w.Restore(w.Loop.Context(), changes)
 		w.Loop.Post(func() { w.ended(done, err) })
@@ -56,11 +58,11 @@ func (w *Worker) StartWhenDue(now time.Time) {
 }
 
 func (w *Worker) ended(done map[string]bool, err error) {
-	w.running, w.retryAt = false, time.Now().Add(w.retry)
+	w.running, w.retryAt = false, time.Now().Add(w.retry.Last())
 	if failed := w.List.drop(func(path string, c Change) bool { return done[path] && c.stage == due }); failed != nil {
 		w.Log.Debug("the next start examines the reverted files again", "cause", failed)
 	}
-	if err != nil && w.retry == firstRetry && w.Loop.Context().Err() == nil {
+	if err != nil && w.retry.Last() == firstRetry && w.Loop.Context().Err() == nil {
 		w.Log.Warn("some changes that were sent before the hold are not reverted yet", "cause", err,
 			"remedy", "connect a machine that had the files; resonate held lists them")
 	}

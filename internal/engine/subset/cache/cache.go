@@ -29,6 +29,7 @@ import (
 	"resonate/internal/folder/index"
 	"resonate/merkle"
 	"resonate/pkg/fs/safefs"
+	"resonate/pkg/timers"
 )
 
 const (
@@ -93,8 +94,8 @@ type Cache struct {
 
 	// Files that no keeper stores are passed over for a while, so that others are evicted instead.
 	unproved map[string]bool
-	retry    time.Time     // when that ends
-	rest     time.Duration // how long it lasts; it doubles while no file is evicted
+	retry    time.Time      // when that ends
+	rest     timers.Backoff // how long it lasts; it doubles while no file is evicted
 
 	mu   sync.Mutex
 	used map[string]time.Time // when programs have opened files through the mount; zero: it was only read ahead
@@ -245,7 +246,7 @@ func (c *Cache) makeRoom(keepers []*session.Peer, list []candidate) {
 func (c *Cache) endRound(list []candidate, gone int) {
 	c.proving, c.unchanged = false, false // there may be more
 	if gone > 0 {
-		c.rest = 0
+		c.rest.Reset()
 	}
 	before := len(c.unproved)
 	for _, file := range list {
@@ -255,8 +256,7 @@ func (c *Cache) endRound(list []candidate, gone int) {
 	}
 	switch passedOver := len(c.unproved) > before; {
 	case passedOver && before == 0:
-		c.rest = min(max(2*c.rest, proofRest), lastRest)
-		c.retry = time.Now().Add(c.rest)
+		c.retry = time.Now().Add(c.rest.Next(proofRest, lastRest))
 	case !passedOver && gone == 0:
 		c.after = time.Now().Add(proofRest)
 	}

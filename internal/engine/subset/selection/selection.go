@@ -33,6 +33,7 @@ import (
 	"resonate/internal/folder/ignore"
 	"resonate/merkle"
 	"resonate/pkg/fs/safefs"
+	"resonate/pkg/timers"
 )
 
 // A Host is what a Manager needs of its replica. The loop calls it, except where a method says otherwise.
@@ -85,7 +86,7 @@ type Manager struct {
 	generation int                   // counts the changes of the choice
 	cancel     context.CancelFunc    // ends the running round; nil: none runs
 	due        time.Time             // of the next round; zero: nothing is left to do
-	rest       time.Duration         // the pause after the last round
+	rest       timers.Backoff        // the pause after the last round
 	peers      []*session.Peer       // the keepers when it began
 	remaining  map[string]keepReason // what it has left, by directory
 
@@ -162,7 +163,7 @@ func (k *Manager) choiceChanged(rule bool, dir string) {
 
 // restart schedules a round at once.
 func (k *Manager) restart() {
-	k.due, k.rest = time.Now(), 0
+	k.due, k.rest = time.Now(), timers.Backoff{}
 	k.Loop.WakeIn(0)
 }
 
@@ -216,8 +217,7 @@ func (k *Manager) roundEnded(r *round, err error) {
 		most = 0
 	}
 	if k.remaining = left; most > 0 && k.due.IsZero() {
-		k.rest = min(max(2*k.rest, firstRest), most)
-		k.due = time.Now().Add(k.rest)
+		k.due = time.Now().Add(k.rest.Next(firstRest, most))
 	}
 }
 
@@ -238,7 +238,7 @@ func (k *Manager) Describe(dir string) control.Selection {
 			continue
 		}
 		left, examined := k.remaining[path]
-		busy := !examined || k.rest == 0 || left.awaitsPeer && len(k.peers) > 0 && k.rest < busyRest
+		busy := !examined || k.rest.Last() == 0 || left.awaitsPeer && len(k.peers) > 0 && k.rest.Last() < busyRest
 		if busy {
 			left.cause = "its space is being freed"
 		}
