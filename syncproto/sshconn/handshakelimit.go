@@ -35,6 +35,8 @@ const (
 // briefly rather than evict one that has just arrived. So each has time for its handshake, and
 // even with 300 ahead of it, is admitted within a second.
 type handshakeLimiter struct {
+	total        int  // the most connections; 0: maxHandshakes
+	onlyTotal    bool // no source has a limit of its own
 	ofOne        int  // the most connections of one source; 0: maxOfOneSource
 	failuresOnly bool // the rate counts only the connections that are reported to failed
 
@@ -91,14 +93,14 @@ type admission struct {
 func (d *handshakeLimiter) enter(g *pendingConn, now time.Time) (a admission) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	limited := g.source != loopback
+	limited := g.source != loopback && !d.onlyTotal
 	if limited && !d.allows(g.source, now) {
 		return admission{refused: true}
 	}
 	g.came = now
 	d.inside = append(d.inside, g)
 	ofOne := limited && d.count(g.source) > cmp.Or(d.ofOne, maxOfOneSource)
-	if !ofOne && len(d.inside) <= maxHandshakes {
+	if !ofOne && len(d.inside) <= cmp.Or(d.total, maxHandshakes) {
 		return admission{}
 	}
 	out := d.victim(ofOne, now)
@@ -153,15 +155,16 @@ func (d *handshakeLimiter) count(source netip.Prefix) int {
 // progress, and otherwise takes the oldest.
 func (d *handshakeLimiter) victim(ofItsSource bool, now time.Time) *pendingConn {
 	last := d.inside[len(d.inside)-1]
-	most := 0
+	counts, most := make(map[netip.Prefix]int), 0
 	for _, g := range d.inside {
-		most = max(most, d.count(g.source))
+		counts[g.source]++
+		most = max(most, counts[g.source])
 	}
 	candidates := slices.DeleteFunc(slices.Clone(d.inside[:len(d.inside)-1]), func(g *pendingConn) bool {
 		if ofItsSource {
 			return g.source != last.source
 		}
-		return d.count(g.source) < most
+		return counts[g.source] < most
 	})
 	out := candidates[0]
 	for _, g := range candidates[1:] {
@@ -197,4 +200,33 @@ func (d *handshakeLimiter) limiter(source netip.Prefix) *rate.Limiter {
 	l := rate.NewLimiter(newRate, newBurst)
 	d.sources[source] = l
 	return l
+}
+
+// A ConnLimiter limits the unauthenticated connections of another server, only by their total number. When there are
+// too many, it closes the oldest one of the source that has the most, so a flood displaces only itself.
+type ConnLimiter struct{ d handshakeLimiter }
+
+// NewConnLimiter returns a limiter for the given number of connections.
+func NewConnLimiter(total int) *ConnLimiter {
+	return &ConnLimiter{handshakeLimiter{total: total, onlyTotal: true}}
+}
+
+// Enter counts a new connection. An IPv4 address is one source, and so is the /64 of an IPv6 address.
+func (l *ConnLimiter) Enter(conn net.Conn, from netip.Addr) {
+	source, _ := from.Prefix(min(from.BitLen(), 64)) // fails only for a wrong length
+	l.d.enter(&pendingConn{wire: &activityConn{Conn: conn}, source: source, evict: func() { conn.Close() }}, time.Now())
+}
+
+// Leave stops counting a connection, unless it is gone already.
+func (l *ConnLimiter) Leave(conn net.Conn) {
+	l.d.mu.Lock()
+	defer l.d.mu.Unlock()
+	l.d.inside = slices.DeleteFunc(l.d.inside, func(g *pendingConn) bool { return g.wire.Conn == conn })
+}
+
+// Len returns the number of connections.
+func (l *ConnLimiter) Len() int {
+	l.d.mu.Lock()
+	defer l.d.mu.Unlock()
+	return len(l.d.inside)
 }

@@ -243,12 +243,12 @@ func TestStrangersAreBounded(t *testing.T) {
 		for range maxStrangers {
 			p.dial(2, "")
 		}
-		if isClosed(other) || !isClosed(first) || s.gate.size() != maxStrangers {
-			t.Errorf("after a crowd from one address: another's closed: %v, its first closed: %v, %d open", isClosed(other), isClosed(first), s.gate.size())
+		if isClosed(other) || !isClosed(first) || s.strangers.Len() != maxStrangers {
+			t.Errorf("after a crowd from one address: another's closed: %v, its first closed: %v, %d open", isClosed(other), isClosed(first), s.strangers.Len())
 		}
 		time.Sleep(handshakeTime)
-		if !isClosed(other) || s.gate.size() != 0 {
-			t.Errorf("%d silent connections are open after %v", s.gate.size(), handshakeTime)
+		if !isClosed(other) || s.strangers.Len() != 0 {
+			t.Errorf("%d silent connections are open after %v", s.strangers.Len(), handshakeTime)
 		}
 	})
 }

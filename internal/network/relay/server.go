@@ -18,6 +18,9 @@ import (
 	"resonate/syncproto/sshconn"
 )
 
+// maxStrangers limits the connections that have shown neither the secret nor a ticket yet.
+const maxStrangers = 256
+
 // Limits bound what those who know the secret can use of a relay.
 type Limits struct {
 	Nodes int   // waiting nodes
@@ -41,8 +44,9 @@ type Server struct {
 	limits Limits
 	log    *slog.Logger
 	rate   *rate.Limiter // nil: no limit
-	gate   connLimiter
-	wg     sync.WaitGroup
+
+	strangers *sshconn.ConnLimiter
+	wg        sync.WaitGroup
 
 	calls, refusedCalls, refusedConns, bytes atomic.Uint64
 
@@ -59,7 +63,7 @@ type usage struct{ pairs, unclaimed int }
 // NewServer returns a relay with the given keys.
 func NewServer(keys Keys, limits Limits, log *slog.Logger) *Server {
 	s := &Server{
-		keys: keys, limits: limits, log: log,
+		keys: keys, limits: limits, log: log, strangers: sshconn.NewConnLimiter(maxStrangers),
 		waiting: make(map[Prefix]*waiter), tickets: make(map[ticket]chan<- net.Conn), usage: make(map[Prefix]*usage),
 	}
 	if limits.Rate > 0 {
@@ -80,7 +84,7 @@ func (s *Server) Run(ctx context.Context, ln net.Listener) error {
 		conn, err := ln.Accept()
 		switch {
 		case err == nil:
-			s.gate.enter(conn, remoteOf(conn).Addr())
+			s.strangers.Enter(conn, remoteOf(conn).Addr())
 			s.wg.Go(func() { s.serve(ctx, conn) })
 		case ctx.Err() != nil:
 			return nil
@@ -106,7 +110,7 @@ func (s *Server) serve(ctx context.Context, conn net.Conn) {
 	default:
 		err = s.claim(o.ticket, conn)
 	}
-	s.gate.leave(conn)
+	s.strangers.Leave(conn)
 	if err != nil {
 		conn.Close()
 		s.refusedConns.Add(1)
@@ -126,7 +130,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 	}{
 		{"nodes", "Nodes that are waiting for calls.", nodes},
 		{"connections", "Connections between two nodes, including those being set up.", pairs},
-		{"handshakes", "Connections that have not authenticated yet.", s.gate.size()},
+		{"handshakes", "Connections that have not authenticated yet.", s.strangers.Len()},
 		{"calls_total", "Calls that were put through.", s.calls.Load()},
 		{"refused_calls_total", "Calls that were refused because of a limit.", s.refusedCalls.Load()},
 		{"refused_connections_total", "Connections without the secret or a ticket, or beyond a limit.", s.refusedConns.Load()},

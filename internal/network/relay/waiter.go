@@ -68,7 +68,7 @@ func (s *Server) serveWaiter(ctx context.Context, raw net.Conn, head []byte) err
 	if err != nil {
 		return err
 	}
-	s.gate.leave(raw)
+	s.strangers.Leave(raw)
 	wrapped.admitted.Store(true)
 	raw.SetDeadline(time.Now().Add(waiterSilence))
 	s.log.Debug("a node is waiting", "node", w.id.Short(), "remote", raw.RemoteAddr().String())
