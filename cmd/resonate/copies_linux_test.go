@@ -175,7 +175,7 @@ func (o *copyTrial) why(ctx context.Context) bool {
 }
 
 func (o *copyTrial) mayLeave(ctx context.Context) bool {
-	last, err := o.node.locks().LastCopies(ctx, "")
+	last, err := control.GetLastCopies(ctx, o.node.locks(), "")
 	if err != nil {
 		o.node.c.t.Errorf("last copies: %v", err)
 	}

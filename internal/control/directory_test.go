@@ -15,7 +15,7 @@ func (f *fake) Directory(_ context.Context, path string) (v DirectoryView, err e
 }
 
 func TestDirectoryKeepsNames(t *testing.T) {
-	v, err := start(t, socketName(t), &fake{}).Directory(t.Context(), "ä/\xe4")
+	v, err := ViewDirectory(t.Context(), start(t, socketName(t), &fake{}), "ä/\xe4")
 	if err != nil || len(v.Rows) != 2 || v.Rows[0].Name != "ä" || v.Rows[1].Name != "\xe4" || !v.NoLocks {
 		t.Errorf("got %+v, %v; want both names, and no locks", v, err)
 	}
