@@ -5,8 +5,8 @@ package control
 // holds the result. See declare.go.
 //
 // The variable is the client's side. For example, [Daemon.History] documents ListHistory(ctx, client, path). One that
-// is not exported is used through a method of [Client], or a function that adds something. The calls that stream are
-// in server.streamRoutes.
+// is not exported is used through a method of [Client], or a function that adds something. A call without a name is
+// only for the web page. The calls that stream are in server.streamRoutes.
 
 // The calls about the state of the folder.
 var (
@@ -53,7 +53,7 @@ var (
 	Unpin           = call1("POST /v1/pins/remove", "path", (*server).Unpin, "paths")
 )
 
-// The calls about the history. Those without a name, here and elsewhere, are for the web page.
+// The calls about the history.
 var (
 	ListHistory    = call1("GET /v1/history", "path", (*server).History)
 	ListAllHistory = call1("GET /v1/history/all", "path", (*server).allHistory)
@@ -64,8 +64,9 @@ var (
 	_              = call1("POST /v1/history/restore/preview", "", (*server).previewRestore)
 	ListDeleted    = call1("GET /v1/history/deleted", "path", (*server).Deleted)
 	LastDeleted    = call2("GET /v1/history/deleted/last", "path", "count", (*server).lastDeleted)
-	_              = call2("POST /v1/history/deleted/restore", "path", "deleted", (*server).RestoreDeleted)
-	_              = call2("POST /v1/history/deleted/restore/preview", "path", "deleted", (*server).PreviewRestoreDeleted)
+
+	_ = call2("POST /v1/history/deleted/restore", "path", "deleted", (*server).RestoreDeleted)
+	_ = call2("POST /v1/history/deleted/restore/preview", "path", "deleted", (*server).PreviewRestoreDeleted)
 )
 
 // The calls about other machines. Guests have their own route, because a daemon without guests would ignore a field,

@@ -67,7 +67,8 @@ func call1[A, R any](
 func call0[R any](
 	route string, serve func(*server, context.Context) (R, error), member ...string,
 ) func(context.Context, *Client) (R, error) {
-	call := call1(route, "", func(s *server, ctx context.Context, _ none) (R, error) { return serve(s, ctx) }, member...)
+	padded := func(s *server, ctx context.Context, _ none) (R, error) { return serve(s, ctx) }
+	call := call1(route, "", padded, member...)
 	return func(ctx context.Context, c *Client) (R, error) { return call(ctx, c, none{}) }
 }
 
@@ -75,7 +76,8 @@ func call0[R any](
 func action1[A any](
 	route, name string, serve func(*server, context.Context, A) error,
 ) func(context.Context, *Client, A) error {
-	call := call1(route, name, func(s *server, ctx context.Context, a A) (none, error) { return none{}, serve(s, ctx, a) })
+	padded := func(s *server, ctx context.Context, a A) (none, error) { return none{}, serve(s, ctx, a) }
+	call := call1(route, name, padded)
 	return func(ctx context.Context, c *Client, a A) error {
 		_, err := call(ctx, c, a)
 		return err

@@ -146,7 +146,8 @@ func (ttl *lifetime) fields(f *form) {
 
 func (o *InviteOptions) fields(f *form) {
 	if f.field("ephemeral", &o.Ephemeral); f.reading && o.Ephemeral != 0 && o.Ephemeral < time.Second {
-		f.fail(fmt.Errorf("read ephemeral %q: want 0s, or a time of at least 1s: %w", f.Get("ephemeral"), ErrBadArgument))
+		f.fail(fmt.Errorf("read ephemeral %q: want 0s, or a time of at least 1s: %w",
+			f.Get("ephemeral"), ErrBadArgument))
 	}
 	(*lifetime)(&o.TTL).fields(f)
 	f.field("read_only", &o.ReadOnly)

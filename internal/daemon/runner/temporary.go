@@ -120,7 +120,9 @@ func (f *Folder) claim(ctx context.Context, log *slog.Logger) (*node.Node, error
 func (f *Folder) askToYield(ctx context.Context, deadline time.Time) error {
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
-	return locate.WithDaemon(ctx, f.Settings.Dir, func(client *control.Client) error { return control.Yield(ctx, client) })
+	return locate.WithDaemon(ctx, f.Settings.Dir, func(client *control.Client) error {
+		return control.Yield(ctx, client)
+	})
 }
 
 // rulesInterval is how often the node of a login looks for changed rules.

@@ -63,7 +63,9 @@ func selected(r *http.Request, all []control.Conflict) (list []control.Conflict)
 }
 
 func (s *Server) listConflicts(r *http.Request, client *control.Client) (any, error) {
-	all, err := s.conflicts.get(r, 0, func() ([]control.Conflict, error) { return control.ListConflicts(r.Context(), client, "") })
+	all, err := s.conflicts.get(r, 0, func() ([]control.Conflict, error) {
+		return control.ListConflicts(r.Context(), client, "")
+	})
 	list := selected(r, all)
 	page := conflictPage{Total: len(list), Authors: []author{}}
 	page.Rows, page.Offset = pageOf(r, list)
