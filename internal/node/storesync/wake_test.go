@@ -9,7 +9,8 @@ import (
 func TestWakingEndsTheBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &Store{o: Options{Poll: time.Minute}, wake: make(signal, 1)}
-		s.again = backoff{at: time.Now().Add(retryPolls * s.o.Poll), pause: retryPolls * s.o.Poll} // after many failures
+		longest := retryPolls * s.o.Poll // after many failures
+		s.again.at = time.Now().Add(s.again.pause.Next(longest, longest))
 		woke := time.Now()
 		s.Wake()
 		s.awaitWork(t.Context())
