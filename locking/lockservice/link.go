@@ -143,11 +143,12 @@ func (d *Service) ServePeer(ctx context.Context, id locking.NodeID, open Opener)
 	if rerouted {
 		d.announceAll()
 	}
-	for retry := firstRetry; ctx.Err() == nil; retry = min(2*retry, lastRetry) {
+	var retry timers.Backoff
+	for ctx.Err() == nil {
 		if err := d.writeFrames(ctx, l); err != nil && ctx.Err() == nil {
 			d.log.Debug("cannot send a lock message to a member", "peer", nameOf(id), "cause", err)
 		}
-		timers.Sleep(ctx, retry)
+		timers.Sleep(ctx, retry.Next(firstRetry, lastRetry))
 	}
 }
 

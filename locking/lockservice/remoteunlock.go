@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"resonate/locking"
+	"resonate/pkg/timers"
 )
 
 // This file lets a user release a free lock, such as a check-out, through another node than the one that holds it. Only
@@ -32,7 +33,8 @@ func (d *Service) HandBack(ctx context.Context, c *locking.Claim) bool {
 		d.mu.Unlock()
 	}()
 	heard, maxWait := time.Now(), backTimeout
-	for step := backStep; time.Since(heard) < maxWait; step = min(2*step, maxBackStep) {
+	var step timers.Backoff
+	for time.Since(heard) < maxWait {
 		d.mu.Lock()
 		last := d.handBackConfirmed[c.Request]
 		d.handBackConfirmed[c.Request] = last
@@ -47,7 +49,7 @@ func (d *Service) HandBack(ctx context.Context, c *locking.Claim) bool {
 		if maxWait = backTimeout; !direct && last.IsZero() {
 			maxWait = passTimeout
 		}
-		if !d.pause(ctx, step) {
+		if !d.pause(ctx, step.Next(backStep, maxBackStep)) {
 			return false
 		}
 		if current, _, err := d.Claim(ctx, c.Request); err == nil && current == nil {
