@@ -35,8 +35,8 @@ const (
 	// ConnectedPeersIfAny is like ConnectedPeers, but no peer needs to be connected. It suits a caller that has another
 	// place for the changes, such as a store.
 	ConnectedPeersIfAny
-	// ConnectedPeersOneWay is like ConnectedPeers, but the peers are not asked for their changes. It suits a caller that
-	// asks them itself.
+	// ConnectedPeersOneWay is like ConnectedPeers, but the peers are not asked for their changes. It suits a caller
+	// that asks them itself.
 	ConnectedPeersOneWay
 	// Majority is more than half of the folder's nodes, including this one.
 	Majority

@@ -149,9 +149,8 @@ func (s *Store) notUploaded() Problem {
 	}
 }
 
-// A tree that cannot be exported is tried exportTries times, every exportPause.
+// If the replica's tree cannot be exported, export tries up to exportTries times, with exportPause in between.
 const (
-	// If the replica's tree cannot be exported, export tries up to exportTries times, with exportPause in between.
 	exportTries = 20
 	exportPause = 250 * time.Millisecond
 )

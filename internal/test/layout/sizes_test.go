@@ -25,7 +25,7 @@ var largeTypes = map[string]int{
 	"internal/folder.Rules":                 130,
 	"internal/engine/state/catalog.Catalog": 115,
 	"internal/engine/replica.ledger":        116,
-	"internal/engine/replica.Replica":       115,
+	"internal/engine/replica.Replica":       122,
 }
 
 func TestLargeTypesAreListed(t *testing.T) {

@@ -25,10 +25,9 @@ type Outgoing struct {
 	awaited map[string]Count
 }
 
-// The rest is counted again after a pause that grows with it, so that counting takes little of the loop's time.
+// The files that are left are counted again after a pause that grows with their number, so that counting takes
+// little of the loop's time.
 const (
-	// The files that are left are counted again after a pause that grows with their number, so that counting takes
-	// little of the loop's time.
 	leastPause   = 100 * time.Millisecond
 	pausePerFile = 40 * time.Microsecond
 )

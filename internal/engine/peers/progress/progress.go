@@ -12,10 +12,9 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// Work of fewer files and bytes is over before a person could read about it, unless the line is slow.
+// A transfer with at least this many files or bytes is shown in the status. A smaller one is over before a person
+// could read about it, unless the line is slow.
 const (
-	// A transfer with at least this many files or bytes is shown in the status. A smaller one is over before a person
-	// could read about it, unless the line is slow.
 	LongFiles = 200
 	LongBytes = 32 << 20
 )

@@ -13,9 +13,8 @@ import (
 // This file undoes the changes that are due, in the background, and retries until all are done. burstundo.go describes
 // the whole.
 
-// The pause after a try that has left something doubles from firstRetry up to lastRetry.
+// The delay before a retry doubles from firstRetry up to lastRetry.
 const (
-	// The delay before a retry doubles from firstRetry up to lastRetry.
 	firstRetry = 2 * time.Second
 	lastRetry  = time.Hour
 )
