@@ -25,7 +25,7 @@ func TestPageLosesNothing(t *testing.T) {
 	}
 	texts := map[string]string{
 		"heading.txt": "Title\r\n=======\nSIDE\r\nlast\n", "live.txt": "one\nSIDE\ntwo\nthree\nfour\n", "gone.txt": "SIDE\n",
-		"x1.txt": "SIDE\n", "x2.txt": "SIDE\n", "x3.txt": "SIDE\n",
+		"x1.txt": "SIDE\n", "x2.txt": "SIDE\n", "x3.txt": "SIDE\n", "large.txt": "SIDE\n" + manyLines,
 	}
 	write := func(m *machine, side string) {
 		for name, text := range texts {
@@ -41,10 +41,11 @@ func TestPageLosesNothing(t *testing.T) {
 	write(n.here, "here")
 	write(n.there, "there")
 	n.there.run("start", n.there.home+"/Work")
-	n.sees("#problems", "6 unresolved conflicts")
+	n.sees("#problems", "7 unresolved conflicts")
 	n.press("Resolve")
 
 	n.markersAndLineEnds()
+	n.largeMerge()
 	n.unsavedMerge()
 	n.heldEnter()
 	n.unsavedRules()
@@ -94,6 +95,22 @@ func (n *namesakes) markersAndLineEnds() {
 	n.look("merge-edited")
 	n.press("Save the merged file")
 	n.there.has("Work/heading.txt", "Title\r\n=======\nhere\r\nnew\r\nthere\r\nend\n")
+	n.lacks("dialog")
+}
+
+var manyLines = strings.Repeat("a line that is the same on both machines\n", 3000)
+
+func (n *namesakes) largeMerge() {
+	n.t.Log("a large merge is edited in sections, and saved whole")
+	n.press("Compare large.txt")
+	n.replace("Merged file, section 2 of 2", "end")
+	n.press("Use these lines from This machine")
+	first := evaluate[string](n.page, `target("Merged file, section 1").value`)
+	if !strings.HasPrefix(first, "here\na line") || !strings.HasSuffix(first, "machines\nend") {
+		n.t.Errorf("got a text from %.20q to %q, want the choice and the edit", first, first[max(0, len(first)-20):])
+	}
+	n.press("Save the merged file")
+	n.there.has("Work/large.txt", first)
 	n.lacks("dialog")
 }
 

@@ -103,6 +103,16 @@ function saveAs(name, text) {
 
 const Rows = ({ children }) => children // Preact skips a component whose element is the same as before
 
+// LongField edits a text in sections of whole lines, because a browser needs time for all of a text area at each key.
+// Typing moves no line to another section, so the caret stays where it is.
+function LongField({ label, hint, value, set, ...rest }) {
+  const sections = useRef([''])
+  if (sections.current.join('') !== value) sections.current = value.match(/[^]{1,100000}[^\n]*\n?/g) ?? ['']
+  return sections.current.map((text, i, { length }) => html`<${Field} key=${i} value=${text} ...${rest}
+    label=${length > 1 ? `${label}, section ${i + 1} of ${length}` : label} hint=${i === length - 1 && hint}
+    onInput=${e => set((sections.current = sections.current.with(i, e.target.value)).join(''))} />`)
+}
+
 const draftsOf = folder => `merge ${folder.path}\n`
 const isUnsaved = ({ picks, typed }) => !!typed || Object.keys(picks).length > 0
 
@@ -130,9 +140,9 @@ export function Editor({ folder, sides: loaded, order: columns, close, children 
     show({})
     set({ ...draft, picks: { ...picks, [i]: which }, typed: typed?.with(i, typed[i].replace(made[i], () => after)) })
   }
-  const type = e => {
+  const type = value => {
     show({})
-    set(now => { const texts = now.typed ?? made; return { ...now, typed: replaced(texts, withLineEnds(texts.join(''), e.target.value, style.end)) } })
+    set(now => { const texts = now.typed ?? made; return { ...now, typed: replaced(texts, withLineEnds(texts.join(''), value, style.end)) } })
   }
   const pick = (i, which, label, name) => html`<button type="button" aria-pressed=${choice(parts[i], picks[i]) === which} aria-label=${name}
     onClick=${() => choose.current(i, which)}>${label}</button>`
@@ -159,7 +169,7 @@ export function Editor({ folder, sides: loaded, order: columns, close, children 
   }
   return html`<${Form} title=${html`Merge <${Path} text=${conflict.path} />`} submit="Save the merged file" act=${save} close=${cancel}>
     <div class="merge"><div class="sides">${order.map(which => html`<h3>${side(versions[which])}</h3>`)}</div>${children}${rows}</div>
-    <${Field} label="Merged file" rows="8" value=${shown} readonly=${saving} onInput=${type}
+    <${LongField} label="Merged file" rows="8" value=${shown} readonly=${saving} set=${type}
       hint=${undecided ? `${count(undecided, 'place')} left to decide.` : 'Both versions move to the history when you save.'} />
     <${Failure} error=${note} />
     ${(leaving || failed) && html`<div class="actions"><${Button} icon="download" act=${() => saveAs(Name.of(conflict).base, whole)}>Download the merged file<//>
