@@ -5,8 +5,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"os"
-	"path/filepath"
 
 	"resonate/internal/control"
 	"resonate/internal/daemon/admin"
@@ -60,7 +58,7 @@ func forgetFolderCommand() command {
 // uncheckedCopies returns the warning for a shared folder that is stopped, and nil for any other.
 func uncheckedCopies(ctx context.Context, h config.Homes, dir string) *control.LastCopies {
 	top, err := locate.Folder(dir)
-	if err != nil || locate.Running(ctx, top) || !isShared(top) {
+	if err != nil || locate.Running(ctx, top) || !locate.IsShared(top) {
 		return nil
 	}
 	last := display.LastCopyWarning("", control.LastCopies{}, control.ErrNoDaemon)
@@ -68,13 +66,6 @@ func uncheckedCopies(ctx context.Context, h config.Homes, dir string) *control.L
 		last.Warning += " While the folder runs, resonate leave names them."
 	}
 	return last
-}
-
-// isShared reports whether the folder top has ever met a peer.
-func isShared(top string) bool {
-	text, _ := os.ReadFile(filepath.Join(top, folder.MarkerPath)) // without a marker it is not shared
-	m, err := folder.ParseMarker(string(text))
-	return err == nil && m.Folder.Shared
 }
 
 // hasLeft reports whether the node of a stopped folder knows that it is no longer a member.

@@ -69,7 +69,7 @@ func removeFolder(ctx context.Context, c *call, yes bool) error {
 
 // ownLastCopies returns the warning about the files of a shared folder that only this machine stores, or nil.
 func ownLastCopies(ctx context.Context, top string) *control.LastCopies {
-	if !isShared(top) {
+	if !locate.IsShared(top) {
 		return nil
 	}
 	var found control.LastCopies

@@ -123,7 +123,7 @@ var folderStates = map[string]func(*household){
 // folderCommands run a command, and check what it promises.
 var folderCommands = map[string]func(*household){
 	"start": func(h *household) {
-		if h.try("start " + h.dir); isShared(h.laptop.path(h.dir)) { // otherwise it is a new folder
+		if h.try("start " + h.dir); locate.IsShared(h.laptop.path(h.dir)) { // otherwise it is a new folder
 			h.syncs()
 		}
 	},

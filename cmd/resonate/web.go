@@ -7,7 +7,6 @@ import (
 	"flag"
 	"fmt"
 	"io/fs"
-	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -19,7 +18,6 @@ import (
 	"resonate/internal/daemon/host"
 	"resonate/internal/engine/replica"
 	"resonate/internal/folder"
-	"resonate/internal/network/machine"
 	"resonate/internal/ui/failure"
 	"resonate/internal/ui/web"
 	"resonate/pkg/sys/errkind"
@@ -64,13 +62,8 @@ background, the command serves the page until you stop it.`,
 	}
 }
 
-// signInDir returns where the page remembers the signed-in browsers.
-func signInDir(h config.Homes) string {
-	return filepath.Join(machine.Store{StateHome: h.State}.Dir(), "browsers")
-}
-
 func signOutAll(c *call, h config.Homes) error {
-	if err := web.SignOutAll(signInDir(h)); err != nil {
+	if err := web.SignOutAll(h.Store().Dir()); err != nil {
 		return err
 	}
 	_, err := fmt.Fprintln(c.Out, "All browsers are signed out. To sign in again, run: resonate web")
@@ -118,7 +111,7 @@ func webOptions(h config.Homes, env func(string) string) web.Options {
 		Past:    pastChanges,
 		Folders: func(ctx context.Context) []web.Folder { return webFolders(ctx, h, lister) },
 		Manager: admin.New(h, env),
-		SignIns: signInDir(h),
+		SignIns: h.Store().Dir(),
 	}
 }
 

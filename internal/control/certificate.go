@@ -45,7 +45,8 @@ func loadCertificate(dir string) (*tls.Certificate, error) {
 	}
 	pair, err := tls.LoadX509KeyPair(filepath.Join(dir, certificateName), key)
 	if err != nil {
-		return nil, fmt.Errorf("read the certificate: %w: put %s and %s into %s, or remove that directory to get a new certificate", err, certificateName, keyName, dir)
+		return nil, fmt.Errorf("read %s and %s: %w; replace them, or remove that directory to get a new certificate",
+			filepath.Join(dir, certificateName), key, err)
 	}
 	return &pair, nil
 }

@@ -2,7 +2,6 @@ package folder
 
 import (
 	"cmp"
-	"fmt"
 	"io/fs"
 	"path/filepath"
 	"slices"
@@ -57,13 +56,9 @@ func WasHere(dir, stateHome string) bool {
 
 // StateOf returns the state directory of the node that has the folder dir, whether it runs or not.
 func StateOf(dir, stateHome string) (string, error) {
-	text, err := durable.ReadFile(filepath.Join(dir, MarkerPath))
+	m, err := ReadMarker(dir)
 	if err != nil {
-		return "", fmt.Errorf("read the folder's marker: %w", err)
-	}
-	m, err := ParseMarker(string(text))
-	if err != nil {
-		return "", fmt.Errorf("%s/%s: %w", dir, MarkerPath, err)
+		return "", err
 	}
 	return filepath.Join(statesHome(dir, stateHome), m.Node.String()), nil
 }

@@ -24,6 +24,7 @@ import (
 	"sync/atomic"
 
 	"resonate/internal/folder/samefile"
+	"resonate/internal/folder/statefile"
 	"resonate/pkg/fs/safefs"
 	"resonate/syncproto/sshconn"
 )
@@ -31,26 +32,24 @@ import (
 // Resonate's own paths in the folder. Nothing below StateDir is ever synchronised.
 const (
 	StateDir      = ".resonate"
-	MarkerPath    = StateDir + "/marker"
 	lockPath      = StateDir + "/lock"
-	controlPath   = StateDir + "/control" // where the running daemon's socket is
 	TmpDir        = StateDir + "/tmp"
 	HistoryDir    = StateDir + "/history"
 	WatchDir      = StateDir + "/watch" // sentinels of the watcher
 	PatchDir      = StateDir + "/patch" // versions of the history that are being patched
 	UnstorableDir = StateDir + "/shelf" // synced contents whose names this disk cannot store, by hash
-
-	// GenerationPath is the file that shows whether the folder or the state is an older copy.
-	GenerationPath = StateDir + "/generation"
-
-	// HistoryFormatPath is the file that shows that the names in the history need no migration.
-	HistoryFormatPath = StateDir + "/history-format"
-
-	// NoGitignorePath exists once the user has answered that .gitignore files do not count, in a folder where that is
-	// the default.
-	NoGitignorePath = StateDir + "/no-gitignore"
-
 	gitIgnorePath = StateDir + "/.gitignore"
+)
+
+// The paths of the state files in the folder.
+var (
+	MarkerPath        = statefile.FolderMarker.Name
+	GenerationPath    = statefile.Generation.Name
+	HistoryFormatPath = statefile.HistoryFormat.Name
+	NoGitignorePath   = statefile.NoGitignore.Name
+	controlPath       = statefile.Control.Name
+	stateNotePath     = statefile.StateNote.Name
+	expelledPath      = statefile.Expelled.Name
 )
 
 // Options name the folder and resonate's base directories. Dir, StateHome and Log must be set.

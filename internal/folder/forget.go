@@ -73,7 +73,7 @@ func ForgetPath(dir, stateHome string) error {
 			}
 		}
 	}
-	return IgnoreMissing(os.Remove(carriedNote(dir, stateHome)))
+	return carriedNote(dir).Remove(filepath.Join(stateHome, programDir))
 }
 
 // statesAt returns the state directories of the nodes that were last synced at dir.

@@ -10,8 +10,10 @@ import (
 	"strings"
 	"time"
 
+	"resonate/internal/folder/statefile"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
+	"resonate/pkg/fs/durable"
 	"resonate/pkg/fs/safefs"
 )
 
@@ -95,6 +97,17 @@ func (m *Marker) parseLine(key string, values []string) bool {
 	return err == nil
 }
 
+// ReadMarker returns the marker of the folder dir. If there is none, the error wraps fs.ErrNotExist.
+func ReadMarker(dir string) (Marker, error) {
+	path := statefile.FolderMarker.Path(dir)
+	text, err := durable.ReadFile(path)
+	if err != nil {
+		return Marker{}, fmt.Errorf("read the folder's marker: %w", err)
+	}
+	m, err := ParseMarker(string(text))
+	return m, statefile.FolderMarker.Damaged(path, err)
+}
+
 func (fo *Folder) readMarker() (known bool, err error) {
 	text, err := ReadSmall(fo.Root, MarkerPath)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -104,8 +117,7 @@ func (fo *Folder) readMarker() (known bool, err error) {
 		fo.Marker, err = ParseMarker(text)
 	}
 	if err != nil {
-		return false, fmt.Errorf("%s/%s: %w; to start as a new node, remove that file and use -fresh",
-			fo.Root.Name(), MarkerPath, err)
+		return false, statefile.FolderMarker.Damaged(statefile.FolderMarker.Path(fo.Root.Name()), err)
 	}
 	return true, nil
 }

@@ -10,13 +10,14 @@ import (
 	"strconv"
 	"strings"
 
+	"resonate/internal/folder/statefile"
 	"resonate/pkg/fs/safefs"
 )
 
 // marksPath is the file that lists the marked files. It is stored in the folder, because it is about the modes there. A
 // line "+ INODE BITS PATH" says that a file has lost these bits of its mode (octal), or is about to. A line "- INODE"
 // says that it has them back. PATH is quoted as in Go.
-const marksPath = StateDir + "/marked"
+var marksPath = statefile.Marked.Name
 
 // Size limits of that file, in bytes.
 const (

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"resonate/internal/folder/statefile"
-	"resonate/pkg/fs/durable"
 	"resonate/pkg/fs/safefs"
 )
 
@@ -66,11 +65,10 @@ func RenamedFrom(dir, stateHome string) string {
 
 // isUnclaimedCopy reports whether the node in the marker of dir has last run in another directory.
 func isUnclaimedCopy(dir string) bool {
-	noted, err := durable.ReadFile(filepath.Join(dir, stateNotePath))
-	if err != nil { // as in a mount
+	state := strings.TrimSuffix(statefile.StateNote.Text(dir), "\n")
+	if state == "" { // as in a mount
 		return false
 	}
-	state := strings.TrimSuffix(string(noted), "\n")
 	if place := recordedPlace(state); place == "" || place == dir || !hasMarkerOf(dir, filepath.Base(state)) {
 		return false
 	}

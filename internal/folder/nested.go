@@ -8,7 +8,6 @@ import (
 
 	"resonate/internal/folder/ignore"
 	"resonate/internal/folder/statefile"
-	"resonate/pkg/fs/durable"
 	"resonate/pkg/fs/safefs"
 	"resonate/pkg/text/quote"
 )
@@ -61,9 +60,8 @@ func statesIn(home string) []string {
 }
 
 func hasMarkerOf(dir, node string) bool {
-	text, readErr := durable.ReadFile(filepath.Join(dir, MarkerPath))
-	m, err := ParseMarker(string(text))
-	return readErr == nil && err == nil && m.Node.String() == node
+	m, err := ReadMarker(dir)
+	return err == nil && m.Node.String() == node
 }
 
 // ignoresInner reports whether the folder at outer ignores the directory inner. state is its node's state directory.

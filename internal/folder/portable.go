@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"resonate/internal/folder/statefile"
 	"resonate/pkg/fs/durable"
 	"resonate/pkg/fs/private"
 	"resonate/pkg/fs/safefs"
@@ -68,30 +69,27 @@ func placeName(dir string) string {
 }
 
 // carriedNote returns the file that says that a carried folder was at dir.
-func carriedNote(dir, stateHome string) string {
-	return filepath.Join(stateHome, programDir, "carried", placeName(dir))
-}
+func carriedNote(dir string) *statefile.File { return statefile.Carried.For(placeName(dir)) }
 
 // WasPortable reports whether this user has had a carried folder at the absolute path dir.
 func WasPortable(dir, stateHome string) bool {
-	_, err := os.Lstat(carriedNote(dir, stateHome))
-	return err == nil
+	return carriedNote(dir).Exists(filepath.Join(stateHome, programDir))
 }
 
 // noteCarried records whether the folder at this path is a carried one.
 func (fo *Folder) noteCarried() error {
 	dir := fo.Root.Name()
-	note := carriedNote(dir, fo.o.StateHome)
+	note, states := carriedNote(dir), filepath.Join(fo.o.StateHome, programDir)
 	switch {
 	case fo.Portable == WasPortable(dir, fo.o.StateHome):
 		return nil
 	case !fo.Portable:
-		return os.Remove(note)
+		return note.Remove(states)
 	}
-	if err := private.MkdirAll(filepath.Dir(note)); err != nil {
+	if err := private.MkdirAll(states); err != nil {
 		return fmt.Errorf("create state directory: %w", err)
 	}
-	return durable.ReplaceFile(note, []byte(dir+"\n"))
+	return note.Write(states, []byte(dir+"\n"))
 }
 
 // carriedSocket returns the name of the control socket of the carried folder dir. It depends on the path, since a copy

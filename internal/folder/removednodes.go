@@ -1,22 +1,18 @@
 package folder
 
 import (
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
+	"resonate/internal/folder/statefile"
 	"resonate/pkg/fs/safefs"
 )
 
 // The folder has a second record of the nodes that were removed, because a backup of the state may lack them. It
 // applies only to the node that it was written for.
-const (
-	expelledPath = StateDir + "/expelled"
-	expelledLine = "%s %s %d\n" // this node, the removed one, and seconds since 1970
-	maxExpelled  = 500          // the latest ones, which fit ReadSmall
-)
+
+const maxExpelled = 500 // the latest ones, which fit ReadSmall
 
 // RemovedNodes returns when each node was removed, by its ID, as recorded in the folder dir for its node own.
 func RemovedNodes(dir, own string) (map[string]time.Time, error) {
@@ -27,13 +23,13 @@ func RemovedNodes(dir, own string) (map[string]time.Time, error) {
 	defer root.Close()
 	text, err := ReadSmall(root, expelledPath)
 	nodes := map[string]time.Time{}
-	for line := range strings.Lines(text) {
-		var by, node string
-		var at int64
-		if _, err := fmt.Sscanf(line, expelledLine, &by, &node, &at); err == nil && by == own {
+	var by, node string
+	var at int64
+	_ = statefile.Expelled.ScanText([]byte(text), func() { // it skips damaged lines
+		if by == own {
 			nodes[node] = time.Unix(at, 0)
 		}
-	}
+	}, &by, &node, &at)
 	return nodes, IgnoreMissing(err)
 }
 
@@ -48,9 +44,9 @@ func NoteRemovedNodes(dir, own string, nodes map[string]time.Time) error {
 		return nil
 	}
 	latest := slices.SortedFunc(maps.Keys(all), func(a, b string) int { return all[b].Compare(all[a]) })
-	var text strings.Builder
+	var text []byte
 	for _, node := range latest[:min(len(latest), maxExpelled)] {
-		fmt.Fprintf(&text, expelledLine, own, node, all[node].Unix())
+		text = statefile.Expelled.AppendLine(text, own, node, all[node].Unix())
 	}
 	root, err := safefs.Open(dir)
 	if err != nil {
@@ -58,5 +54,5 @@ func NoteRemovedNodes(dir, own string, nodes map[string]time.Time) error {
 	}
 	fo := &Folder{Root: root}
 	defer fo.Close()
-	return fo.replaceSmall(expelledPath, text.String())
+	return fo.replaceSmall(expelledPath, string(text))
 }

@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"iter"
 	"maps"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -138,7 +137,7 @@ func newRules(root *safefs.Root, state string, o Options) (*Rules, error) {
 	if s.git, err = s.openKind(ignore.GitName, statefile.GitignoreFiles); err != nil {
 		return nil, err
 	}
-	s.trees = worktree.NewSet(root, filepath.Join(state, trackedDir))
+	s.trees = worktree.NewSet(root, state)
 	s.layer = gitignore.New(s.sharedIn, s.git.load, s.trees, s.spares)
 	s.layer.ByDefault = GitCountsByDefault(root)
 	s.usesGit = s.layer.ByDefault

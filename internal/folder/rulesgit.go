@@ -14,8 +14,6 @@ import (
 // Below the line ignore.IncludeGit, and by default (rules_undecided.go), each .gitignore is read like a
 // .resonateignore. Package gitignore applies them.
 
-const trackedDir = "git-tracked" // in the state directory: see worktree.Set
-
 // sharedIn returns the rules of a directory's .resonateignore, or nil. The caller holds the mutex.
 func (s *Rules) sharedIn(dir string) *ignore.File {
 	s.matcher.HasRules(dir) // loads them

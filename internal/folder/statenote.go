@@ -4,12 +4,9 @@ import (
 	"path/filepath"
 	"strings"
 
-	"resonate/pkg/fs/durable"
+	"resonate/internal/folder/statefile"
 	"resonate/pkg/fs/safefs"
 )
-
-// stateNotePath is the file that names the node's state directory.
-const stateNotePath = StateDir + "/state"
 
 // NoteState writes the path of a node's state directory into its claimed folder dir, for StateElsewhere.
 func NoteState(dir, state string) error {
@@ -32,8 +29,7 @@ func StateElsewhere(dir, stateHome string) string {
 	if err != nil || recordedPlace(expected) != "" || IsPortable(dir) {
 		return ""
 	}
-	text, _ := durable.ReadFile(filepath.Join(dir, stateNotePath)) // an earlier release has written none
-	state := strings.TrimSuffix(string(text), "\n")
+	state := strings.TrimSuffix(statefile.StateNote.Text(dir), "\n") // an earlier release has written none
 	if !filepath.IsAbs(state) || filepath.Base(state) != filepath.Base(expected) {
 		return ""
 	}

@@ -16,7 +16,6 @@ import (
 	"resonate/internal/folder/statefile"
 	"resonate/internal/network/discover"
 	"resonate/internal/network/machine"
-	"resonate/pkg/fs/pathwatch"
 	"resonate/syncproto/sshconn"
 )
 
@@ -158,11 +157,10 @@ func (n *Node) sharedPort() (bound []netip.AddrPort) {
 	if p := n.o.Shared; p != nil {
 		return boundBy(p.endpoint)
 	}
-	text, err := pathwatch.ReadFile(statefile.Listening.Path(n.machines.store.Dir()))
-	if err != nil || n.carried {
+	if n.carried {
 		return nil
 	}
-	for _, line := range linesFor(string(text), thisMachine()) {
+	for _, line := range linesFor(statefile.Listening.Text(n.machines.store.Dir()), thisMachine()) {
 		if a, err := netip.ParseAddrPort(line); err == nil {
 			bound = append(bound, a)
 		}

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"resonate/internal/folder/statefile"
 	"resonate/internal/ui/display"
 	"resonate/internal/ui/failure"
 	"resonate/internal/ui/locate"
@@ -69,7 +70,7 @@ func ProblemsError(problems []Problem) error {
 // problemsError is ProblemsError for the problems of this file.
 func (f File) problemsError(problems []Problem) error {
 	if f.inState && len(problems) > 0 {
-		return failure.Usage{Cause: problems[0].Error(), Remedy: "correct or remove that file, which has the flags of an earlier run"}
+		return failure.Usage{Cause: problems[0].Error(), Remedy: statefile.Settings.Remedy}
 	}
 	return ProblemsError(problems)
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"resonate/internal/folder"
+	"resonate/internal/folder/statefile"
 	"resonate/internal/node/clone"
 	"resonate/internal/ui/display"
 	"resonate/internal/ui/locate"
@@ -159,15 +160,10 @@ func (h Homes) configured(home string) (paths []string) {
 	return paths
 }
 
-// forgottenPath returns the file that records which folder of a configuration was forgotten.
-func (h Homes) forgottenPath(f File) string {
-	return filepath.Join(h.State, "resonate", "forgotten", f.Name)
-}
-
 // isForgotten reports whether dir, the folder of a configuration, was forgotten since the file was last changed.
 func (h Homes) isForgotten(f File, dir string) bool {
-	text, err := os.ReadFile(h.forgottenPath(f))
-	return err == nil && string(text) == forgottenText(f, dir)
+	text := statefile.Forgotten.For(f.Name).Text(filepath.Join(h.State, "resonate"))
+	return text != "" && text == forgottenText(f, dir)
 }
 
 func forgottenText(f File, dir string) string {
@@ -198,9 +194,10 @@ func (h Homes) unlist(top, home string) error {
 	files, err := h.Files()
 	for _, f := range files {
 		if dir := f.Folder(home); dir != "" && locate.RealPath(dir) == locate.RealPath(top) {
-			path := h.forgottenPath(f)
+			states := filepath.Join(h.State, "resonate")
 			_, hostErr := h.SetHosted(f.Name, false)
-			err = errors.Join(err, hostErr, private.MkdirAll(filepath.Dir(path)), os.WriteFile(path, []byte(forgottenText(f, dir)), 0o600))
+			err = errors.Join(err, hostErr, private.MkdirAll(states),
+				statefile.Forgotten.For(f.Name).Write(states, []byte(forgottenText(f, dir))))
 		}
 	}
 	if err != nil {

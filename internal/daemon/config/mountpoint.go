@@ -6,6 +6,7 @@ import (
 
 	"resonate/fusefs"
 	"resonate/internal/folder"
+	"resonate/internal/folder/statefile"
 	"resonate/internal/ui/locate"
 )
 
@@ -31,7 +32,7 @@ func (h Homes) FolderOfMount(dir, home string) (top string, ok bool) {
 		}
 	}
 	for top, state := range folder.States(h.State) {
-		s := File{Path: filepath.Join(state, daemonFlags), inState: true}.settings(home)
+		s := File{Path: statefile.Settings.Path(state), inState: true}.settings(home)
 		if s.Dir = top; s.mountsAt(dir) {
 			return top, true
 		}

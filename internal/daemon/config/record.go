@@ -11,6 +11,7 @@ import (
 	"resonate/internal/daemon/service"
 	"resonate/internal/folder"
 	"resonate/internal/folder/migrate"
+	"resonate/internal/folder/statefile"
 	"resonate/internal/ui/display"
 	"resonate/internal/ui/failure"
 	"resonate/pkg/fs/durable"
@@ -18,12 +19,6 @@ import (
 
 // A folder has one record of its settings: its configuration file, or else the flags of its last daemon. Every way to
 // open the folder starts from that record.
-
-// Files in a node's state directory, in the syntax of a configuration file.
-const (
-	daemonFlags = "settings.toml" // the settings of the last daemon
-	passFlags   = "passes.toml"   // exists while passes and logins use the folder; has the rules of the last pass
-)
 
 // rules are the keys that say what is done to a folder's files.
 var rules = []string{"mode", "history-age", "history-size", "hold", "conflict", "exclude", "keep-owner", "file-mode", "dir-mode", "lazy", "cache-size"}
@@ -70,7 +65,7 @@ func (f File) settings(home string) *Settings {
 
 // lastDaemon returns the file with the settings of the last daemon of the folder top, and whether there is one.
 func (h Homes) lastDaemon(top string) (File, bool) {
-	f, ok := h.stateFile(top, daemonFlags)
+	f, ok := h.stateFile(top, statefile.Settings)
 	if !ok && f.Path != "" {
 		text, _ := migrate.Settings(filepath.Dir(f.Path)) // opening the folder reports the error
 		f.pending, ok = string(text), len(text) > 0
@@ -82,19 +77,17 @@ func (h Homes) lastDaemon(top string) (File, bool) {
 }
 
 // stateFile returns a file in the state of the folder top, and whether it exists.
-func (h Homes) stateFile(top, name string) (File, bool) {
+func (h Homes) stateFile(top string, file *statefile.File) (File, bool) {
 	state := folder.LastState(top, h.State)
 	if state == "" {
 		return File{}, false
 	}
-	f := File{Path: filepath.Join(state, name), inState: true}
-	_, err := os.Lstat(f.Path)
-	return f, err == nil
+	return File{Path: file.Path(state), inState: true}, file.Exists(state)
 }
 
 // UsedByPasses reports whether passes or logins use the folder top, instead of a daemon that is merely stopped.
 func (h Homes) UsedByPasses(top, home string) bool {
-	_, used := h.stateFile(top, passFlags)
+	_, used := h.stateFile(top, statefile.Passes)
 	return used && !h.HasService(top, home)
 }
 
@@ -108,7 +101,7 @@ func (h Homes) HasService(top, home string) bool {
 // LastPass returns the file with the rules and peers that the last pass had as flags, unless the folder's configuration
 // was changed since.
 func (h Homes) LastPass(top, home string) (File, bool) {
-	f, _ := h.stateFile(top, passFlags)
+	f, _ := h.stateFile(top, statefile.Passes)
 	pass, err := os.Stat(f.Path)
 	if err != nil {
 		return File{}, false
@@ -178,29 +171,27 @@ func copyValue(to, from *flag.Flag) {
 // RecordDaemon stores the settings of a daemon. state is the state directory of its node. Those from a configuration
 // file are included, for the day on which that file is lost, or names another path by mistake.
 func (s *Settings) RecordDaemon(state string) error {
-	err := s.store(filepath.Join(state, daemonFlags), func(key string) bool {
+	err := s.store(state, statefile.Settings, func(key string) bool {
 		return key != "exclude" && (key != "relay" || s.RelayInFile()) // the node remembers these, and the user may remove them
 	})
 	if err != nil {
 		return err
 	}
-	return folder.IgnoreMissing(os.Remove(filepath.Join(state, passFlags)))
+	return statefile.Passes.Remove(state)
 }
 
 // RecordPass notes that a pass has used the folder, and with which flags. Later passes do not read that. It is for
 // commands such as held, whose node must not send or expire what the passes keep.
 func (s *Settings) RecordPass(state string) error {
-	return s.store(filepath.Join(state, passFlags), func(key string) bool {
+	return s.store(state, statefile.Passes, func(key string) bool {
 		return s.Given(key) && (key == "peer" || IsRule(key) && key != "exclude")
 	})
 }
 
 // RecordLogin notes that a login has used a folder that no daemon has.
 func RecordLogin(state string) error {
-	for _, name := range []string{daemonFlags, passFlags} {
-		if _, err := os.Lstat(filepath.Join(state, name)); err == nil {
-			return nil
-		}
+	if statefile.Settings.Exists(state) || statefile.Passes.Exists(state) {
+		return nil
 	}
 	return New().RecordPass(state)
 }
@@ -221,12 +212,12 @@ func (f File) CarryOver(state string) error {
 }
 
 // store writes the wanted settings that have a source to a file in a state directory.
-func (s *Settings) store(path string, wanted func(key string) bool) error {
+func (s *Settings) store(state string, file *statefile.File, wanted func(key string) bool) error {
 	text, err := s.lines(func(key string) bool { return key != "dir" && wanted(key) })
 	if err != nil {
 		return err
 	}
-	return durable.ReplaceFile(path, []byte(text))
+	return file.Write(state, []byte(text))
 }
 
 // Unconfigure removes a generated, unedited configuration of the folder top, and reports whether it did. Its settings
@@ -235,7 +226,7 @@ func (h Homes) Unconfigure(f File, top, home string) (bool, error) {
 	text, problems := f.read()
 	s := New()
 	if state := folder.LastState(top, h.State); problems == nil && unchanged(text) && state != "" && s.parse(f.Path, text, home) == nil {
-		if err := s.store(filepath.Join(state, daemonFlags), anyKey); err != nil {
+		if err := s.store(state, statefile.Settings, anyKey); err != nil {
 			return false, fmt.Errorf("keep the settings of %s: %w", display.Name(top), err)
 		}
 	}

@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"path/filepath"
 	"strconv"
 	"syscall"
 
 	"resonate/internal/control"
 	"resonate/internal/daemon/config"
+	"resonate/internal/folder/statefile"
 	"resonate/internal/node"
 	"resonate/internal/ui/failure"
 	"resonate/internal/ui/web"
@@ -135,7 +135,7 @@ func (h *host) changePage(number int) error {
 // metrics serves the metrics of all the user's folders, also of those outside the host. Their token allows nothing
 // else.
 func (h *host) metrics() http.Handler {
-	token := filepath.Join(h.Homes.Store().Dir(), "metrics-token")
+	token := statefile.MetricsToken.Path(h.Homes.Store().Dir())
 	if _, err := control.RESTToken(token); err != nil {
 		h.log.Warn("the metrics cannot be read", "err", err)
 	}

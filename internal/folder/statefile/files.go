@@ -3,7 +3,7 @@ package statefile
 // The node and its folder.
 var (
 	// Key is the node's SSH key. Package sshconn reads and writes it.
-	Key = refused("key", Flushed, text, "restore it, or move it away to start as a new node")
+	Key = refused("key", Flushed, text, restoreKey)
 	// Place has the folder's last path and a line feed, so that a missing marker is noticed.
 	Place = rebuilt("place", Flushed, text)
 	// Marker is a copy of the marker, for when git has cleaned that away.
@@ -29,11 +29,21 @@ var (
 	Hooks = refused("hooks.json", Flushed, jsonValue, "remove that file, and add the hooks again")
 	// HTTPKeys has a line with .resonate of the folder that -http-keys named last. The tokens are there.
 	HTTPKeys = refused("http-keys", Flushed, text, "start the folder with -http again")
+	// Settings has the settings of the last daemon, in the syntax of a configuration file.
+	Settings = refused("settings.toml", Flushed, text, removeFlags)
+	// Passes exists while passes and logins use the folder instead of a daemon. It has the last pass's rule flags.
+	Passes = refused("passes.toml", Flushed, text, removeFlags)
+	// HookLog has what a hook's last run has printed, and the programs that it has left running.
+	HookLog = rebuilt("hook-*.log", Overwritten, text)
 )
 
 const (
 	removeLine  = "remove that line"
 	removeRules = "check that no rule file is missing, and remove that file"
+	removeFlags = "correct or remove that file, which has the flags of an earlier run"
+	removeToken = "remove it to get a new token"
+	removeTLS   = "remove that directory to get a new certificate"
+	restoreKey  = "restore it, or move it away to start as a new node"
 	ruleLine    = "%q %d %d %q %t %t\n"
 )
 
@@ -63,6 +73,8 @@ var (
 	SparedNames = refused("spared-names", Flushed, "%q %q %t\n", removeLine)
 	// BindMounts has the path of each, the synced directory's inode, and whether that is the mounted one.
 	BindMounts = refused("bind-mounts", Flushed, "%q %d %t\n", removeLine)
+	// GitTracked has, by the SHA-256 of a work tree's path, the paths in its index, separated by zero bytes.
+	GitTracked = rebuilt("git-tracked/*", Flushed, text)
 	// Selection has the directories that this machine keeps: a word and a quoted path on each line.
 	Selection = refused("selection", Flushed, text, "remove that file to keep all directories")
 	// SelectionMoves has both names of each rename made here that unselected directories have yet to follow.
@@ -145,6 +157,8 @@ var (
 	HistoryClock = rebuilt("history-clock", Flushed, jsonValue)
 	// HistoryCached has spans of time, in microseconds since 1970, whose versions are cache. It is also appended to.
 	HistoryCached = rebuilt("history-cached", Flushed, "%d %d\n")
+	// HistoryTotals has what each directory of the history held at the last stop, as a message.
+	HistoryTotals = rebuilt("history-totals", Overwritten, checksummed)
 	// HistoryModes has the attributes of replaced and deleted versions. It is appended to, and becomes OldHistoryModes.
 	HistoryModes    = rebuilt("history-modes", Overwritten, text)
 	OldHistoryModes = rebuilt("history-modes.old", Overwritten, text)
@@ -168,5 +182,101 @@ var (
 	MountLockers = rebuilt("mount-lockers", Replaced, text)
 )
 
-// Listening is in the directory of the machine, not of a node. It has the host's addresses, in the form of Loopback.
-var Listening = &File{Name: "listening", Writing: Flushed, Format: text}
+// The lock service. Package quorum reads and writes these files.
+var (
+	// LockTable has this node's lock table, its generation, and what this node has seen of the other voters' logs.
+	LockTable = refused("locks/table", Flushed, raw, "move it away, and this node rejoins the other nodes' table")
+	// LockCopy has the long-lived locks of a sole voter, or the whole table as it was handed over.
+	LockCopy = rebuilt("locks/copy", Flushed, raw)
+)
+
+// What -http accepts. Package control reads and writes these files.
+var (
+	// RESTToken has the token that scripts must present.
+	RESTToken = refused("rest-token", Flushed, text, removeToken)
+	// Clients has a client's rights, a space, and the SHA-256 of its token. It is flushed, and never rewritten.
+	Clients = refused("clients/*", Overwritten, text, "revoke the client, and add it again")
+	// Certificate and its key are PEM. They appear together, by a rename of their directory.
+	Certificate    = refused("tls/cert.pem", Replaced, text, removeTLS)
+	CertificateKey = refused("tls/key.pem", Replaced, text, removeTLS)
+)
+
+// A device.
+var (
+	// DeviceLogin says whether it may only read, when it was added, and has its key or its password's SHA-256. While the
+	// file is damaged, the device cannot log in.
+	DeviceLogin = rebuilt("login", Flushed, jsonValue).in(InDevice).watch()
+	// LimitedLogin takes its place if the login has a directory or an end, which earlier releases would ignore.
+	LimitedLogin = rebuilt("limited-login", Flushed, jsonValue).in(InDevice).watch()
+	// DeviceVersions has a line for each change of what the device has to do with a path. It is also appended to.
+	DeviceVersions = rebuilt("versions", Flushed, "%q %x %t %t %d %o %d %t %q %t\n").in(InDevice)
+)
+
+// What this node keeps of an encrypted store. The copies of its objects are verified when they are read.
+var (
+	// StoreRecord has the highest head of each writer, and which writers were removed.
+	StoreRecord = refused("record", Flushed, jsonValue, "if it is damaged, delete it").in(InRounds)
+	// LoosePacks has, for each pack that this node's head does not offer, its stored size and its block list.
+	LoosePacks = rebuilt("loose/*", Flushed, raw).in(InRounds)
+	// Evicted has the keys of the evicted blocks. Without it, their versions only stay longer.
+	Evicted = rebuilt("evicted", Flushed, raw).in(InRounds)
+	// StoreHead is a copy of this node's last head, and Segments has copies of the segments of all heads.
+	StoreHead = rebuilt("head", Overwritten, raw).in(InRounds)
+	Segments  = rebuilt("segments/*", Overwritten, raw).in(InRounds)
+	// SoundPacks says when each suspected pack was found intact. It spares the next pass the same downloads.
+	SoundPacks = rebuilt("sound", Overwritten, jsonValue).in(InRounds)
+	// StoreWarned has the last warning that has refused the store's removal.
+	StoreWarned = rebuilt("warned", Overwritten, text).in(InRounds)
+)
+
+// The machine. Package sshconn reads and writes the keys.
+var (
+	// MachineKey belongs to the system whose tag is in System. Any other has a SystemKey, by its tag.
+	MachineKey = refused("key", Flushed, text, restoreKey).in(InMachine)
+	SystemKey  = refused("key-*", Flushed, text, restoreKey).in(InMachine)
+	System     = rebuilt("system", Flushed, text).in(InMachine)
+	// DeviceKey is the host key that devices see.
+	DeviceKey = refused("device-key", Flushed, text, "restore it, or move it away to get a new one").in(InMachine)
+	// Known has the other machines: their names, nodes and addresses, and which are removed. It may be empty.
+	Known = refused("known.json", Flushed, jsonValue,
+		"remove it, and repeat any resonate machines rename, address or remove").in(InMachine).watch()
+	// Listening has the host's addresses while it runs, in the form of Loopback.
+	Listening = rebuilt("listening", Flushed, text).in(InMachine).watch()
+	// Router has the ID of the only router that may open a port.
+	Router = rebuilt("router", Flushed, text).in(InMachine)
+	// Public has the public addresses, and the last request to the router.
+	Public = rebuilt("public.json", Flushed, jsonValue).in(InMachine).watch()
+	// Browsers has the key and the expiry of each sign-in to the page. While one is damaged, that browser is signed out.
+	Browsers = rebuilt("browsers/*", Flushed, jsonValue).in(InMachine)
+	// MetricsToken is as RESTToken, for the metrics of all folders.
+	MetricsToken = refused("metrics-token", Flushed, text, removeToken).in(InMachine)
+
+	// Offers has the folders that are offered to and by paired machines. It exists only while there are some.
+	Offers = refused("offers.json", Flushed, jsonValue, "remove it, and offer the folders again").in(InStates).watch()
+	// Forgotten has a configuration file's mtime and folder when that was forgotten. The folder is then not listed.
+	Forgotten = rebuilt("forgotten/*", Overwritten, text).in(InStates)
+	// Carried has, by its hash, a path at which a carried folder was, so that a missing disk is noticed.
+	Carried = rebuilt("carried/*", Flushed, text).in(InStates)
+)
+
+// In the folder. Other programs write there too, so these files are written through package safefs, which follows no
+// symlink. Their names are its paths.
+var (
+	// FolderMarker has the folder's ID, its node, and the device, inode and creation time of its root.
+	FolderMarker = refused(".resonate/marker", Flushed, text,
+		"to start as a new node, remove that file and use -fresh").in(InFolder)
+	// Generation has the number of the index's last commit. It reveals that the folder or the state is an older copy.
+	Generation = rebuilt(".resonate/generation", Overwritten, text).in(InFolder)
+	// Control has the path of the running daemon's socket.
+	Control = rebuilt(".resonate/control", Flushed, text).in(InFolder)
+	// StateNote has the path of the node's state directory. It reveals a command that has another XDG_STATE_HOME.
+	StateNote = rebuilt(".resonate/state", Flushed, text).in(InFolder)
+	// Expelled has this node, a removed one, and the time in seconds since 1970. It outlasts a restore of the state.
+	Expelled = rebuilt(".resonate/expelled", Flushed, "%s %s %d\n").in(InFolder)
+	// Marked has the files that -mark-locked has made read-only: see folder.MarkFile. It is also appended to.
+	Marked = rebuilt(".resonate/marked", Flushed, text).in(InFolder)
+	// HistoryFormat shows that the names in the history need no migration.
+	HistoryFormat = rebuilt(".resonate/history-format", Overwritten, text).in(InFolder)
+	// NoGitignore exists once the user has answered that .gitignore files do not count, where that is the default.
+	NoGitignore = rebuilt(".resonate/no-gitignore", Overwritten, empty).in(InFolder)
+)

@@ -1,10 +1,12 @@
-// Package statefile declares the small files of a node's state directory, and reads and writes them.
+// Package statefile declares the small files that resonate keeps for itself, and reads and writes them.
 //
 // A declaration says how a file is written, and what its damage means. A file with a remedy holds something that only
 // the user can replace, so its damage is refused with an error that has the path and that remedy. Any other file is
 // rebuilt: the node goes on without the damaged part. A missing file is never an error.
 //
-// All methods take the state directory. docs/formats/state.md lists the declarations, and a test keeps it up to date.
+// The methods take the directory that a declaration names, which for most is the node's state directory. Packages below
+// this one cannot import it, so they get a path or repeat a name, and TestDamagedStateFile checks that they agree.
+// docs/formats/state.md lists the declarations, and a test keeps it up to date.
 package statefile
 
 import (
@@ -21,16 +23,32 @@ import (
 	"resonate/merkle"
 	"resonate/pkg/encoding/wire"
 	"resonate/pkg/fs/durable"
+	"resonate/pkg/fs/pathwatch"
 	"resonate/pkg/fs/private"
 )
 
 // A File is the declaration of a state file.
 type File struct {
-	Name    string // below the state directory; a * stands for the key in each name of a family
+	Dir     Dir
+	Name    string // below Dir; a * stands for the key in each name of a family
 	Writing Writing
 	Format  string // one of the formats below, or else that of each line, for package fmt
 	Remedy  string // for damage; "": the file is rebuilt
+	watched bool   // it is read regularly, so package pathwatch remembers it; readers must not change the contents
 }
+
+// A Dir is a directory with state files.
+type Dir string
+
+// The directories. STATE is the XDG base directory.
+const (
+	InNode    Dir = "STATE/resonate/NODE"
+	InDevice  Dir = InNode + "/devices/NAME"
+	InRounds  Dir = InNode + "/store/rounds"
+	InMachine Dir = "STATE/resonate/machine"
+	InStates  Dir = "STATE/resonate"
+	InFolder  Dir = "FOLDER"
+)
 
 // A Writing is the way in which a file gets new contents.
 type Writing int
@@ -57,13 +75,19 @@ var All []*File
 func rebuilt(name string, w Writing, format string) *File { return refused(name, w, format, "") }
 
 func refused(name string, w Writing, format, remedy string) *File {
-	All = append(All, &File{name, w, format, remedy})
+	All = append(All, &File{Dir: InNode, Name: name, Writing: w, Format: format, Remedy: remedy})
 	return All[len(All)-1]
 }
 
+func (f *File) in(dir Dir) *File { f.Dir = dir; return f }
+
+func (f *File) watch() *File { f.watched = true; return f }
+
 // For returns the file of a family that has a key.
 func (f *File) For(key string) *File {
-	return &File{strings.Replace(f.Name, "*", key, 1), f.Writing, f.Format, f.Remedy}
+	one := *f
+	one.Name = strings.Replace(f.Name, "*", key, 1)
+	return &one
 }
 
 // List returns the files of a family that has a directory to itself. An unreadable directory has none.
@@ -86,7 +110,11 @@ func (f *File) Exists(state string) bool {
 
 // Read returns the contents of the file. They are nil only if it is missing, or with an error.
 func (f *File) Read(state string) ([]byte, error) {
-	data, err := durable.ReadFile(f.Path(state))
+	read := durable.ReadFile
+	if f.watched {
+		read = pathwatch.ReadFile
+	}
+	data, err := read(f.Path(state))
 	if err != nil {
 		return nil, ignoreMissing(err)
 	}
@@ -214,17 +242,30 @@ func (f *File) WriteJSON(state string, value any) error {
 }
 
 // Append adds data to the file, which need not exist. The data outlasts a kill, but is not flushed.
-func (f *File) Append(state string, data []byte) error {
+func (f *File) Append(state string, data []byte) error { return f.AppendSync(state, data, false) }
+
+// AppendSync is Append that flushes the data if sync is true.
+func (f *File) AppendSync(state string, data []byte, sync bool) error {
 	file, err := durable.OpenFile(f.Path(state), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
 		return err
 	}
-	_, err = file.Write(data)
+	if _, err = file.Write(data); err == nil && sync {
+		err = file.Sync()
+	}
 	return errors.Join(err, file.Close())
 }
 
 // Remove removes the file, if it exists. That is not flushed.
 func (f *File) Remove(state string) error { return ignoreMissing(durable.Remove(f.Path(state))) }
+
+// Revoke is Remove for a file that grants access, which a power loss must not bring back.
+func (f *File) Revoke(state string) error {
+	if err := durable.Remove(f.Path(state)); err != nil {
+		return ignoreMissing(err)
+	}
+	return durable.SyncDir(filepath.Dir(f.Path(state)))
+}
 
 func ignoreMissing(err error) error {
 	if errors.Is(err, fs.ErrNotExist) {

@@ -14,20 +14,17 @@ import (
 var update = flag.Bool("update", false, "rewrite the list in docs/formats/state.md")
 
 func TestDocsListTheDeclarations(t *testing.T) {
-	const page, head = "../../../docs/formats/state.md", "| written | if damaged | files |\n|---|---|---|\n"
+	const page, head = "../../../docs/formats/state.md", "| in | refused | rebuilt |\n|---|---|---|\n"
 	want := head
-	for w, written := range []string{Flushed: "atomically, flushed", Replaced: "atomically", Overwritten: "in place"} {
-		for _, damaged := range []string{"refused", "rebuilt"} {
-			var names []string
-			for _, f := range All {
-				if f.Writing == Writing(w) && (f.Remedy == "") == (damaged == "rebuilt") {
-					names = append(names, "`"+f.Name+"`")
-				}
-			}
-			if slices.Sort(names); len(names) > 0 {
-				want += fmt.Sprintf("| %s | %s | %s |\n", written, damaged, strings.Join(names, ", "))
+	for _, dir := range []Dir{InNode, InDevice, InRounds, InMachine, InStates, InFolder} {
+		names := map[bool][]string{}
+		for _, f := range All {
+			if mark := map[Writing]string{Replaced: "¹", Overwritten: "²"}[f.Writing]; f.Dir == dir {
+				names[f.Remedy != ""] = append(names[f.Remedy != ""], "`"+f.Name+"`"+mark)
 			}
 		}
+		list := func(refused bool) string { return strings.Join(slices.Sorted(slices.Values(names[refused])), ", ") }
+		want += fmt.Sprintf("| `%s` | %s | %s |\n", dir, list(true), list(false))
 	}
 	text, err := os.ReadFile(page)
 	if err != nil {
@@ -46,7 +43,7 @@ func TestDocsListTheDeclarations(t *testing.T) {
 
 func TestEachNameIsDeclaredOnce(t *testing.T) {
 	for i, f := range All {
-		if slices.ContainsFunc(All[:i], func(other *File) bool { return other.Name == f.Name }) {
+		if slices.ContainsFunc(All[:i], func(other *File) bool { return other.Dir == f.Dir && other.Name == f.Name }) {
 			t.Errorf("%s is declared twice", f.Name)
 		}
 	}

@@ -12,7 +12,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -25,6 +24,7 @@ import (
 	"resonate/internal/control"
 	"resonate/internal/folder"
 	"resonate/internal/folder/samefile"
+	"resonate/internal/folder/statefile"
 	"resonate/internal/network/machine"
 	"resonate/pkg/fs/durable"
 	"resonate/pkg/fs/flock"
@@ -34,10 +34,7 @@ import (
 )
 
 const (
-	devicesDir  = "devices"       // in a node's state directory
-	loginFile   = "login"         // in a device's directory
-	limitedFile = "limited-login" // in its place if the login has a directory or an end, which earlier releases would ignore
-	hostKeyFile = "device-key"
+	devicesDir = "devices" // in a node's state directory
 
 	passwordLength = 20 // of five bits each
 	minRSABits     = 2048
@@ -71,11 +68,11 @@ type Login struct {
 // HasEnded reports whether the login is no longer valid. It is still listed, until it is removed or replaced.
 func (l Login) HasEnded() bool { return l.Lost || !l.Expires.IsZero() && !time.Now().Before(l.Expires) }
 
-func (l Login) file() string {
+func (l Login) file() *statefile.File {
 	if l.Part.Path != "" || !l.Expires.IsZero() {
-		return filepath.Join(l.Dir(), limitedFile)
+		return statefile.LimitedLogin
 	}
-	return filepath.Join(l.Dir(), loginFile)
+	return statefile.DeviceLogin
 }
 
 // Dir returns the device's own directory.
@@ -113,14 +110,14 @@ func Of(state string) (all []Login) {
 
 func read(state, name string) (l Login, ok bool) {
 	l = Login{Name: name, State: state}
-	text, err := pathwatch.ReadFile(filepath.Join(l.Dir(), limitedFile))
-	if folder.Absent(err) {
-		text, err = pathwatch.ReadFile(filepath.Join(l.Dir(), loginFile))
+	text, err := statefile.LimitedLogin.Read(l.Dir())
+	if text == nil && err == nil {
+		text, err = statefile.DeviceLogin.Read(l.Dir())
 	}
 	if json.Unmarshal(text, &l) != nil {
 		l = Login{Name: name, State: state}
 	}
-	return l, validName.MatchString(name) && !folder.Absent(err)
+	return l, validName.MatchString(name) && (text != nil || err != nil && !folder.Absent(err))
 }
 
 // A Store has the devices of one user on this machine. Several processes may use it at once.
@@ -164,7 +161,7 @@ func (s Store) LogIn(name string, key ssh.PublicKey, password string) (Login, bo
 
 // HostKey returns the machine's host key for devices, and creates it if there is none.
 func (s Store) HostKey() (ssh.Signer, error) {
-	return sshconn.LoadOrCreateDeviceKey(filepath.Join(s.machineDir(), hostKeyFile))
+	return sshconn.LoadOrCreateDeviceKey(statefile.DeviceKey.Path(s.machineDir()))
 }
 
 // Add adds a device to the node with a state directory. part is the directory that q names. The result lacks the hosts
@@ -210,11 +207,10 @@ func (s Store) store(l Login) error {
 		return fmt.Errorf("the folder %s has a device of that name: choose another, or first run: resonate devices remove %s",
 			folder.PlaceOf(other.State), l.Name)
 	}
-	text, err := json.Marshal(l)
-	if err = errors.Join(err, os.RemoveAll(l.Dir()), private.MkdirAll(l.Dir())); err != nil { // a removal may have left some
+	if err = errors.Join(os.RemoveAll(l.Dir()), private.MkdirAll(l.Dir())); err != nil { // a removal may have left some
 		return err
 	}
-	return errors.Join(durable.ReplaceFile(l.file(), text), durable.SyncDir(filepath.Dir(l.Dir())), durable.SyncDir(l.State))
+	return errors.Join(l.file().WriteJSON(l.Dir(), l), durable.SyncDir(filepath.Dir(l.Dir())), durable.SyncDir(l.State))
 }
 
 // End ends a login with a directory now, and for good. Its open connections notice that.
@@ -228,23 +224,13 @@ func (s Store) End(l Login) (ended bool, _ error) {
 		return false, nil
 	}
 	l.Expires, l.Lost = time.Now(), true
-	text, err := json.Marshal(l)
-	if err == nil {
-		err = durable.ReplaceFile(l.file(), text)
-	}
+	err = l.file().WriteJSON(l.Dir(), l)
 	return err == nil, err
 }
 
 // Remove removes a device. Its open connections notice that.
 func (l Login) Remove() error {
-	err := durable.Remove(filepath.Join(l.Dir(), limitedFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		err = durable.Remove(filepath.Join(l.Dir(), loginFile))
-	}
-	if err == nil {
-		err = durable.SyncDir(l.Dir()) // a power cut must not bring back the login of a lost phone
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := errors.Join(statefile.LimitedLogin.Revoke(l.Dir()), statefile.DeviceLogin.Revoke(l.Dir())); err != nil {
 		return fmt.Errorf("remove device %s: %w", l.Name, err)
 	}
 	_ = os.RemoveAll(l.Dir()) // an open session may just be writing there

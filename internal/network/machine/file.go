@@ -6,20 +6,15 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
-	"path/filepath"
 	"sync/atomic"
 	"syscall"
 	"time"
 
+	"resonate/internal/folder/statefile"
 	"resonate/internal/network/members"
 	"resonate/merkle"
-	"resonate/pkg/fs/durable"
-	"resonate/pkg/fs/pathwatch"
 	"resonate/pkg/sys/errkind"
 )
-
-func (s Store) knownPath() string { return filepath.Join(s.Dir(), "known.json") }
 
 // parsed is the text of a file, and its meaning.
 type parsed struct {
@@ -40,9 +35,9 @@ func (s Store) load() (parsed, error) {
 	var text []byte
 	var err error
 	if s.StateHome != "" {
-		text, err = pathwatch.ReadFile(s.knownPath())
+		text, err = statefile.Known.Read(s.Dir())
 	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errkind.Is(err, syscall.ENOTDIR) {
+	if err != nil && !errkind.Is(err, syscall.ENOTDIR) {
 		return parsed{known: newKnown()}, fmt.Errorf("read the list of machines: %w", err)
 	}
 	if last := lastParsed.Load(); last != nil && bytes.Equal(last.text, text) {
@@ -50,8 +45,7 @@ func (s Store) load() (parsed, error) {
 	}
 	k, err := parseKnown(text)
 	if err != nil {
-		return parsed{known: newKnown()}, fmt.Errorf("read the list of machines: %s is damaged: %w; "+
-			"remove it, and repeat any resonate machines rename, address or remove", s.knownPath(), err)
+		return parsed{known: newKnown()}, statefile.Known.Damaged(statefile.Known.Path(s.Dir()), err)
 	}
 	lastParsed.Store(&parsed{text, k})
 	return parsed{text, k}, nil
@@ -127,7 +121,7 @@ func (s Store) Update(change func(*Known) error) (*Known, error) {
 			return nil
 		}
 		lastParsed.Store(&parsed{after.text, after.known})
-		return durable.ReplaceFile(s.knownPath(), after.text)
+		return statefile.Known.Write(s.Dir(), after.text)
 	})
 	if err != nil {
 		return after.known, fmt.Errorf("store the list of machines: %w", err)

@@ -4,17 +4,13 @@ import (
 	"crypto/ed25519"
 	"crypto/sha256"
 	"encoding/hex"
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"sync"
 
+	"resonate/internal/folder/statefile"
 	"resonate/internal/network/members"
-	"resonate/pkg/fs/durable"
 	"resonate/syncproto/sshconn"
 )
 
@@ -34,15 +30,15 @@ func (s Store) Identity() (*sshconn.Identity, error) { return s.identityOn(thisS
 // identityOn returns the key for the system with an ID. A home directory may be shared by several systems, or cloned to
 // another. So the file "key" belongs to the system that the file "system" names, and any other has its own.
 func (s Store) identityOn(system string) (*sshconn.Identity, error) {
-	tag, name := tagOf(system), "key"
+	tag, key := tagOf(system), statefile.MachineKey
 	owner, err := s.keyOwner(tag)
 	if err != nil {
 		return nil, fmt.Errorf("open this machine's key: %w", err)
 	}
 	if owner != tag {
-		name += "-" + tag
+		key = statefile.SystemKey.For(tag)
 	}
-	return sshconn.LoadOrCreateIdentity(filepath.Join(s.Dir(), name))
+	return sshconn.LoadOrCreateIdentity(key.Path(s.Dir()))
 }
 
 var tagLine = regexp.MustCompile(`^[0-9a-f]{16}\s*$`)
@@ -50,27 +46,22 @@ var tagLine = regexp.MustCompile(`^[0-9a-f]{16}\s*$`)
 // keyOwner returns the tag of the first system that has used the store. If none has, or the record is damaged, that is
 // the given one. But a system that has a key of its own is not the owner, and gets "" then.
 func (s Store) keyOwner(tag string) (owner string, err error) {
-	path := filepath.Join(s.Dir(), "system")
-	read := func() error {
-		text, err := os.ReadFile(path)
-		if err == nil && !tagLine.Match(text) {
-			return fs.ErrNotExist
+	isRecorded := func() bool {
+		var text []byte
+		if text, err = statefile.System.Read(s.Dir()); tagLine.Match(text) {
+			owner = strings.TrimSpace(string(text))
 		}
-		owner = strings.TrimSpace(string(text))
-		return err
+		return owner != ""
 	}
-	if s.StateHome != "" && read() == nil {
+	if s.StateHome != "" && isRecorded() {
 		return owner, nil
 	}
 	err = locked(s.StateHome, s.Dir(), func() error {
-		if err := read(); !errors.Is(err, fs.ErrNotExist) {
+		if isRecorded() || err != nil || statefile.SystemKey.For(tag).Exists(s.Dir()) {
 			return err
 		}
-		if _, err := os.Lstat(filepath.Join(s.Dir(), "key-"+tag)); err == nil {
-			return nil
-		}
 		owner = tag
-		return durable.ReplaceFile(path, []byte(tag+"\n"))
+		return statefile.System.Write(s.Dir(), []byte(tag+"\n"))
 	})
 	return owner, err
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"resonate/internal/folder/statefile"
 	"resonate/internal/network/members"
 )
 
@@ -319,11 +320,12 @@ func TestConcurrentUpdatesLoseNothing(t *testing.T) {
 func TestDamagedFileIsNotReplaced(t *testing.T) {
 	h := named(t, "here")
 	h.learn("a", on("laptop", "l:a"))
-	if err := os.WriteFile(h.knownPath(), []byte("{"), 0o600); err != nil {
+	path := statefile.Known.Path(h.Dir())
+	if err := os.WriteFile(path, []byte("{"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	k, err := h.Update(func(k *Known) error { k.Learn(Report{Node: node("a"), Path: "/a"}); return nil })
-	if text, _ := os.ReadFile(h.knownPath()); k == nil || err == nil || !strings.Contains(err.Error(), h.knownPath()) || string(text) != "{" {
+	if text, _ := os.ReadFile(path); k == nil || err == nil || !strings.Contains(err.Error(), path) || string(text) != "{" {
 		t.Errorf("got %v, %v, and the file %q", k, err, text)
 	}
 }

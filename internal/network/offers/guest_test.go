@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"resonate/internal/folder/statefile"
 )
 
 func TestReadOnlyOfferIsMarkedInTheFile(t *testing.T) {
@@ -15,7 +17,7 @@ func TestReadOnlyOfferIsMarkedInTheFile(t *testing.T) {
 	if err := os.Mkdir(filepath.Join(s.Dir, "abc"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(s.path(), []byte(text), 0o600); err != nil {
+	if err := os.WriteFile(statefile.Offers.Path(s.Dir), []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	got, err := s.Load()

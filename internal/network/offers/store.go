@@ -14,16 +14,14 @@ package offers
 import (
 	"bytes"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
 	"resonate/internal/control"
-	"resonate/pkg/fs/durable"
+	"resonate/internal/folder/statefile"
 	"resonate/pkg/fs/flock"
 	"resonate/pkg/fs/pathwatch"
 )
@@ -91,8 +89,6 @@ type Store struct {
 	Dir string // has the state directories of the user's nodes
 }
 
-func (s Store) path() string { return filepath.Join(s.Dir, "offers.json") }
-
 // has reports whether a node is one of this user's.
 func (s Store) has(node string) bool {
 	return !pathwatch.Missing(filepath.Join(s.Dir, node))
@@ -101,15 +97,8 @@ func (s Store) has(node string) bool {
 // Load returns the offers, except those that have expired or whose folders were removed.
 func (s Store) Load() ([]Offer, error) {
 	var all []Offer
-	data, err := pathwatch.ReadFile(s.path())
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("read the offers: %w", err)
-	}
-	if err := json.Unmarshal(data, &all); err != nil {
-		return nil, fmt.Errorf("read the offers: %s is damaged; remove it: %w", s.path(), err)
+	if err := statefile.Offers.LoadJSON(s.Dir, &all); err != nil {
+		return nil, err
 	}
 	for i := range all {
 		all[i].Node = strings.TrimSuffix(all[i].Node, readOnlyMark)
@@ -135,16 +124,9 @@ func (s Store) Update(change func([]Offer) []Offer) error {
 	case bytes.Equal(before, after):
 		return nil
 	case after != nil:
-		err = durable.ReplaceFile(s.path(), after)
-	default:
-		if err = durable.Remove(s.path()); err == nil {
-			err = durable.SyncDir(s.Dir) // a code must not become valid again after a power loss
-		}
+		return statefile.Offers.Write(s.Dir, after)
 	}
-	if err != nil {
-		return fmt.Errorf("store the offers: %w", err)
-	}
-	return nil
+	return statefile.Offers.Revoke(s.Dir)
 }
 
 // Edit calls edit for each offer, and removes those for which it returns false.

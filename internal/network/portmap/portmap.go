@@ -11,20 +11,17 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"net/netip"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"resonate/pkg/fs/durable"
-	"resonate/pkg/fs/pathwatch"
+	"resonate/internal/folder/statefile"
 	"resonate/pkg/timers"
 )
 
@@ -61,16 +58,14 @@ type mapping struct {
 	Protocol string `json:"protocol,omitempty"` // that has opened the port; "" if it is closed
 }
 
-// state is the content of stateFile.
+// state is the content of statefile.Public.
 type state struct {
 	Status
 	Mapping mapping `json:"mapping,omitzero"`
 }
 
-const stateFile = "public.json"
-
 func load(dir string) (s state) {
-	if data, err := pathwatch.ReadFile(filepath.Join(dir, stateFile)); err != nil || json.Unmarshal(data, &s) != nil {
+	if statefile.Public.LoadJSON(dir, &s) != nil {
 		return state{} // Run replaces a damaged file
 	}
 	return s
@@ -171,8 +166,7 @@ func (k *portMapper) save() {
 	} else if k.Error == "" && len(k.Addresses) > 0 && (moved || k.saved.Error != "") {
 		k.Log.Info("The public address is " + strings.Join(k.Addresses, " or "))
 	}
-	data, _ := json.Marshal(k.state) // it has only strings and numbers
-	if err := durable.ReplaceFile(filepath.Join(k.Dir, stateFile), data); err != nil {
+	if err := statefile.Public.WriteJSON(k.Dir, k.state); err != nil {
 		k.Log.Warn("cannot store the public address, so the folders do not announce it", "cause", err)
 		return
 	}

@@ -6,13 +6,12 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/jackpal/gateway"
 
-	"resonate/pkg/fs/durable"
+	"resonate/internal/folder/statefile"
 	"resonate/pkg/timers"
 )
 
@@ -22,9 +21,6 @@ type router struct {
 	local netip.Addr // this machine's address in its network
 	id    string     // its IP and hardware address; the first alone is the same in many networks
 }
-
-// routerFile has the ID of the router that may open a port.
-const routerFile = "router"
 
 // Allow records the present default gateway as the one router that may open a port. It changes nothing if the machine
 // has none, which Run then reports. dir is the machine's state directory.
@@ -36,14 +32,11 @@ func Allow(ctx context.Context, dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	return durable.ReplaceFile(filepath.Join(dir, routerFile), []byte(r.id+"\n"))
+	return statefile.Router.Write(dir, []byte(r.id+"\n"))
 }
 
 // Allowed returns what Allow has recorded, or "".
-func Allowed(dir string) string {
-	id, _ := durable.ReadFile(filepath.Join(dir, routerFile)) // without it, no router is allowed
-	return strings.TrimSpace(string(id))
-}
+func Allowed(dir string) string { return strings.TrimSpace(statefile.Router.Text(dir)) }
 
 var errNoRouter = errors.New("this machine has no IPv4 router in its local network; if it is online, name its " +
 	"address with: resonate config set -machine public=HOST:PORT")

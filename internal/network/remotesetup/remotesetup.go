@@ -62,14 +62,15 @@ const (
 	modeWord      = "resonate-probe-mode "
 	noParent      = "no-parent"    // the probe's word for a Missing folder with Facts.NoParent
 	probeEnd      = "resonate-end" // follows the folder's marker
-	probeScript   = `p=no; command -v resonate >/dev/null && p=yes; f=missing; [ -d "$(dirname -- "$1")" ] || f=` + noParent + `; ` +
-		`if [ -e "$1" ]; then f=full; l=$(ls -A -- "$1") && case $l in ""|.resonate) f=empty; esac; fi; ` +
-		`echo; echo "` + probeWord + `$(uname -s) $(uname -m) $p $f"; head -c 4096 2>/dev/null <"$1/` + folder.MarkerPath + `"; echo; echo ` + probeEnd + `; ` +
-		`if [ -e "$1/.stignore" ] && [ ! -e "$1/.resonateignore" ] && [ ! -e "$1/.resonate" ]; then echo ` + syncthingWord + `; fi; ` +
-		`echo "` + modeWord + `$(ls -ldL -- "$1" 2>/dev/null | head -n 1 | cut -c 1-11)"`
 	// commandTime limits a login that copies nothing.
 	commandTime = 30 * time.Second
 )
+
+var probeScript = `p=no; command -v resonate >/dev/null && p=yes; f=missing; [ -d "$(dirname -- "$1")" ] || f=` + noParent + `; ` +
+	`if [ -e "$1" ]; then f=full; l=$(ls -A -- "$1") && case $l in ""|.resonate) f=empty; esac; fi; ` +
+	`echo; echo "` + probeWord + `$(uname -s) $(uname -m) $p $f"; head -c 4096 2>/dev/null <"$1/` + folder.MarkerPath + `"; echo; echo ` + probeEnd + `; ` +
+	`if [ -e "$1/.stignore" ] && [ ! -e "$1/.resonateignore" ] && [ ! -e "$1/.resonate" ]; then echo ` + syncthingWord + `; fi; ` +
+	`echo "` + modeWord + `$(ls -ldL -- "$1" 2>/dev/null | head -n 1 | cut -c 1-11)"`
 
 // Probe logs in and reports what is there. It changes nothing.
 func Probe(ctx context.Context, addr string) (Facts, error) {
@@ -226,7 +227,7 @@ func Program(platform string) (string, error) {
 
 // renewScript creates the folder with its parents, and the mode in $2. If it has no marker, the machine forgets that it
 // has had one there, which would look like a missing disk.
-const renewScript = `mkdir -p -- "$(dirname -- "$1")" && { [ -e "$1" ] || mkdir -m "$2" -- "$1"; } || exit; ` +
+var renewScript = `mkdir -p -- "$(dirname -- "$1")" && { [ -e "$1" ] || mkdir -m "$2" -- "$1"; } || exit; ` +
 	`[ -e "$1/` + folder.MarkerPath + `" ] || resonate forget-folder -yes -- "$1" >/dev/null 2>&1; exit 0`
 
 // Renew gives a disposable machine what it lacks to run a node: the program, and the folder for a sender with a mode.

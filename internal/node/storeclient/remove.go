@@ -9,11 +9,9 @@ import (
 	"slices"
 	"time"
 
+	"resonate/internal/folder/statefile"
 	"resonate/internal/network/members"
 )
-
-// warnedFile, in roundsDir, has the last warning that has refused a removal.
-const warnedFile = "warned"
 
 // removalWarning fetches what the store has, and says what may still be lost with it.
 func (c *Client) removalWarning(ctx context.Context) (warning string) {
@@ -44,12 +42,12 @@ func (c *Client) authors() string {
 // warnOnce fails with the removalWarning, unless the user has seen it before.
 func (c *Client) warnOnce(ctx context.Context) error {
 	warning := c.removalWarning(ctx)
-	path := filepath.Join(c.dir, roundsDir, warnedFile)
-	if reported, _ := os.ReadFile(path); warning == "" || string(reported) == warning {
+	dir := filepath.Join(c.dir, roundsDir)
+	if warning == "" || statefile.StoreWarned.Text(dir) == warning {
 		return nil
 	}
 	refusal := fmt.Errorf("the store was not removed: %sTo remove it anyway, ask again", warning)
-	return errors.Join(refusal, os.WriteFile(path, []byte(warning), 0o600))
+	return errors.Join(refusal, statefile.StoreWarned.Write(dir, []byte(warning)))
 }
 
 // Remove forgets the store as a member, tells the other machines through it if it can, and deletes this node's keys.

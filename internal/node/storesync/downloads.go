@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 	"time"
@@ -130,7 +131,7 @@ func (d *downloads) download(p *pack) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	file, err := os.Create(d.reader.cache.fileOf(packsDir, format.NewID()))
+	file, err := os.CreateTemp(filepath.Join(d.reader.cache.dir, packsDir), "")
 	if err == nil {
 		w := bufio.NewWriterSize(file, int(min(p.blocks.Size(), 256<<10)))
 		for _, b := range blocks {

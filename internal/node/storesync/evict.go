@@ -3,13 +3,12 @@ package storesync
 import (
 	"context"
 	"maps"
-	"os"
 	"slices"
 	"time"
 
+	"resonate/internal/folder/statefile"
 	"resonate/internal/store/storehistory"
 	"resonate/merkle"
-	"resonate/pkg/fs/durable"
 )
 
 // A machine that finds the store full (storefull.go) cannot always delete earlier versions at once. A version may share
@@ -56,9 +55,6 @@ func (s *Store) giveRoom(ctx context.Context) error {
 	return nil
 }
 
-// evictedFile, in Options.Dir, has the keys of the evicted blocks.
-const evictedFile = "evicted"
-
 // evict limits a history to some bytes, and saves the keys of the blocks that this frees. It reports whether any are in
 // this machine's packs, and in those of others.
 func (s *Store) evict(choice *storehistory.Choice, kept map[merkle.Hash]bool, room int64) (mine, others bool, err error) {
@@ -71,7 +67,7 @@ func (s *Store) evict(choice *storehistory.Choice, kept map[merkle.Hash]bool, ro
 		data, mine, others = append(data, key[:]...), mine || isMine, others || !isMine
 	}
 	if mine {
-		err = durable.ReplaceFile(s.local.path(evictedFile), data)
+		err = statefile.Evicted.Write(s.local.dir, data)
 	}
 	return mine, others, err
 }
@@ -79,10 +75,10 @@ func (s *Store) evict(choice *storehistory.Choice, kept map[merkle.Hash]bool, ro
 // evicted returns what evict has saved. Without the file, the versions only stay longer.
 func (l *local) evicted() map[merkle.Hash]bool {
 	keys := make(map[merkle.Hash]bool)
-	for data, _ := os.ReadFile(l.path(evictedFile)); len(data) >= merkle.HashSize; data = data[merkle.HashSize:] {
+	for data, _ := statefile.Evicted.Read(l.dir); len(data) >= merkle.HashSize; data = data[merkle.HashSize:] {
 		keys[merkle.Hash(data)] = true
 	}
 	return keys
 }
 
-func (l *local) forgetEvicted() { _ = os.Remove(l.path(evictedFile)) }
+func (l *local) forgetEvicted() { _ = statefile.Evicted.Remove(l.dir) }

@@ -6,10 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"time"
 
+	"resonate/internal/folder/statefile"
 	"resonate/internal/network/members"
 	"resonate/internal/store/backend"
 	"resonate/internal/store/format"
@@ -301,7 +301,7 @@ func (s *Store) checkOwn(ctx context.Context) error {
 func (s *Store) recall(ctx context.Context) error {
 	name := format.HeadName(s.self, s.local.Numbers[s.self.String()])
 	if own := s.own(); own == nil || own.head.Name.Number < name.Number {
-		sealed, _ := os.ReadFile(s.local.path(headFile))
+		sealed, _ := statefile.StoreHead.Read(s.local.dir)
 		if h, err := s.o.Keys.OpenHead(name, sealed); err == nil {
 			v, err := s.reader().view(ctx, h, nil)
 			if _, lost := errors.AsType[*unreadable](err); err == nil {

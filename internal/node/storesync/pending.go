@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
-	"os"
 	"slices"
 	"time"
 
 	"resonate/internal/control"
+	"resonate/internal/folder/statefile"
 	"resonate/internal/reconcile"
 	"resonate/internal/store/format"
 	"resonate/merkle"
@@ -67,7 +67,7 @@ func (s *Store) assess(ctx context.Context) {
 
 // cachedOwn returns the view of the head that this machine has last written, or nil. It makes no request.
 func (s *Store) cachedOwn(ctx context.Context) *view {
-	sealed, _ := os.ReadFile(s.local.path(headFile))
+	sealed, _ := statefile.StoreHead.Read(s.local.dir)
 	h, err := s.o.Keys.OpenHead(format.HeadName(s.self, s.local.Numbers[s.self.String()]), sealed)
 	if err != nil {
 		return nil

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"resonate/internal/folder/statefile"
 	"resonate/internal/store/format"
 	"resonate/internal/store/storehistory"
 	"resonate/merkle"
@@ -103,7 +104,7 @@ func (s *Store) putChange(ctx context.Context, c *change, entry func(path string
 			return err
 		}
 		refs = append(refs, ref)
-		s.local.cache(s.local.fileOf(segmentsDir, ref.ID), sealed)
+		s.local.cache(fileOf(statefile.Segments, ref.ID), sealed)
 		return s.o.Backend.Put(ctx, name.String(), sealed)
 	}}
 	err = c.emit(&out, entry, s.offeredPack)

@@ -2,14 +2,13 @@ package storesync
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"time"
 
+	"resonate/internal/folder/statefile"
 	"resonate/internal/store/backend"
 	"resonate/internal/store/format"
 	"resonate/merkle"
@@ -117,20 +116,14 @@ func (s *Store) retryPacks(ctx context.Context) error {
 	return err
 }
 
-// soundFile, in Options.Dir, has Store.sound in JSON. It spares the next pass the same downloads.
-const soundFile = "sound"
-
 func (s *Store) loadSound() {
-	data, _ := os.ReadFile(s.local.path(soundFile))
-	if json.Unmarshal(data, &s.sound) != nil || s.sound == nil {
+	if statefile.SoundPacks.LoadJSON(s.local.dir, &s.sound) != nil || s.sound == nil {
 		s.sound = make(map[string]time.Time)
 	}
 }
 
-func (s *Store) saveSound() {
-	data, _ := json.Marshal(s.sound)
-	s.local.cache(s.local.path(soundFile), data)
-}
+// saveSound may fail, which costs the next pass only some downloads.
+func (s *Store) saveSound() { _ = statefile.SoundPacks.WriteJSON(s.local.dir, s.sound) }
 
 // complaints returns the packs that other machines could not read. A writer that names its own pack has withdrawn it.
 func (s *Store) complaints() map[format.Name]bool {

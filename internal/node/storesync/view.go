@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"os"
 	"slices"
 
+	"resonate/internal/folder/statefile"
 	"resonate/internal/store/backend"
 	"resonate/internal/store/format"
 	"resonate/internal/store/storehistory"
@@ -119,7 +119,7 @@ func (r reader) cachedSegment(writer merkle.NodeID, ref format.SegmentRef) *form
 	if r.cache == nil {
 		return nil
 	}
-	sealed, _ := os.ReadFile(r.cache.fileOf(segmentsDir, ref.ID))
+	sealed, _ := fileOf(statefile.Segments, ref.ID).Read(r.cache.dir)
 	s, err := r.keys.OpenSegment(writer, ref, sealed)
 	if err != nil {
 		return nil
@@ -137,7 +137,7 @@ func (r reader) segment(ctx context.Context, writer merkle.NodeID, ref format.Se
 		s, err = r.keys.OpenSegment(writer, ref, sealed)
 	}
 	if err == nil && r.cache != nil {
-		r.cache.cache(r.cache.fileOf(segmentsDir, ref.ID), sealed)
+		r.cache.cache(fileOf(statefile.Segments, ref.ID), sealed)
 	}
 	return s, blame(name, err)
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"resonate/internal/engine/replica"
+	"resonate/internal/folder/statefile"
 	"resonate/internal/store/format"
 	"resonate/merkle"
 	"resonate/pkg/timers"
@@ -293,7 +294,7 @@ func (s *Store) putHead(ctx context.Context, h *format.Head) error {
 	if err := s.o.Backend.Put(ctx, h.Name.String(), sealed); err != nil {
 		return err
 	}
-	s.local.cache(s.local.path(headFile), sealed)
+	s.local.cache(statefile.StoreHead, sealed)
 	old := s.own()
 	obsolete := s.replacedBy(h)
 	delete(s.views, s.self)

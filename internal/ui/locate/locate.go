@@ -76,8 +76,7 @@ func HasMarker(dir string) bool {
 
 // IsShared reports whether the folder top has met another node or a store.
 func IsShared(top string) bool {
-	text, _ := os.ReadFile(filepath.Join(top, folder.MarkerPath)) // a new folder has none
-	m, err := folder.ParseMarker(string(text))
+	m, err := folder.ReadMarker(top)
 	return err == nil && m.Folder.Shared
 }
 

@@ -2,8 +2,6 @@ package patterns
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -16,8 +14,7 @@ import (
 // FindForeign returns what dir takes over from other sync programs. That is nothing once it has met a peer, which may
 // have those files already. It fails if a list cannot be read.
 func FindForeign(dir string) (*importer.Import, error) {
-	text, _ := os.ReadFile(filepath.Join(dir, folder.MarkerPath)) // a new folder has none
-	if m, err := folder.ParseMarker(string(text)); err == nil && m.Folder.Shared {
+	if m, err := folder.ReadMarker(dir); err == nil && m.Folder.Shared {
 		return new(importer.Import), nil
 	}
 	found, err := importer.Find(dir)

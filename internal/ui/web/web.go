@@ -37,7 +37,7 @@ type Options struct {
 	Metrics http.Handler
 	// Address is the loopback HOST:PORT of the page. If it is "", a free port is used.
 	Address string
-	// SignIns is the directory that remembers the signed-in browsers. If it is "", sign-ins end with the process.
+	// SignIns is the machine's directory, which has the signed-in browsers. If it is "", sign-ins end with the process.
 	SignIns string
 	// Place is where Link leads: what follows "#" in the page's address there. If it is "", that is the first screen.
 	Place string

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"os"
 	"path"
 	"path/filepath"
 	"slices"
@@ -18,9 +17,9 @@ import (
 	"golang.org/x/text/unicode/norm"
 
 	"resonate/internal/folder/ignore"
+	"resonate/internal/folder/statefile"
 	"resonate/merkle"
 	"resonate/pkg/appfiles/gitrepo"
-	"resonate/pkg/fs/durable"
 	"resonate/pkg/fs/safefs"
 )
 
@@ -42,7 +41,7 @@ type Set struct {
 
 	saving  sync.Mutex
 	mu      sync.Mutex
-	unsaved map[string][]string // by file in state
+	unsaved map[string][]string // by stateKey
 }
 
 // NewSet returns a Set that stores its lists in the directory state. With "" it has none, and must not be saved.
@@ -188,15 +187,14 @@ func (s *Set) WithIndex(file string) *Tree {
 	return s.byIndex[file]
 }
 
-func (t *Tree) stateFile() string {
-	return filepath.Join(t.set.state, fmt.Sprintf("%x", sha256.Sum256([]byte(t.Top))))
-}
+// stateKey returns the key of its file in statefile.GitTracked.
+func (t *Tree) stateKey() string { return fmt.Sprintf("%x", sha256.Sum256([]byte(t.Top))) }
 
 // Load reads the index, unless that is unchanged. If it is unreadable, the last known paths stay.
 func (t *Tree) Load() {
 	if !t.loaded && t.set.state != "" {
-		stored, _ := durable.ReadFile(t.stateFile()) // without it, peers only keep more files
-		t.tracked = strings.FieldsFunc(string(stored), func(r rune) bool { return r == 0 })
+		stored := statefile.GitTracked.For(t.stateKey()).Text(t.set.state) // without it, peers only keep more files
+		t.tracked = strings.FieldsFunc(stored, func(r rune) bool { return r == 0 })
 	}
 	t.loaded = true
 	root, index := t.set.root, t.index
@@ -243,7 +241,7 @@ func (t *Tree) track(now []string) {
 	t.removed = union(without(t.removed, now), slices.DeleteFunc(dropped, t.exists))
 	t.set.mu.Lock()
 	defer t.set.mu.Unlock()
-	t.set.unsaved[t.stateFile()] = now
+	t.set.unsaved[t.stateKey()] = now
 }
 
 func (t *Tree) exists(path string) bool {
@@ -321,7 +319,7 @@ func (s *Set) Prune() {
 	for top, t := range s.byTop {
 		if top != "" && !t.exists(top) {
 			delete(s.byTop, top)
-			s.unsaved[t.stateFile()] = nil
+			s.unsaved[t.stateKey()] = nil
 		}
 	}
 	maps.DeleteFunc(s.outside, func(top, _ string) bool { return s.byTop[top] == nil })
@@ -347,19 +345,13 @@ func (s *Set) Save() (err error) {
 		lists := maps.Clone(s.unsaved)
 		clear(s.unsaved)
 		s.mu.Unlock()
-		for file, list := range lists {
-			err = errors.Join(err, store(file, list))
+		for key, list := range lists {
+			if file := statefile.GitTracked.For(key); len(list) == 0 {
+				err = errors.Join(err, file.Remove(s.state))
+			} else {
+				err = errors.Join(err, file.Write(s.state, []byte(strings.Join(list, "\x00"))))
+			}
 		}
 	}
 	return err
-}
-
-func store(file string, list []string) error {
-	if len(list) == 0 {
-		return os.RemoveAll(file)
-	}
-	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
-		return err
-	}
-	return durable.ReplaceFile(file, []byte(strings.Join(list, "\x00")))
 }

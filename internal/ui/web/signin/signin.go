@@ -11,7 +11,6 @@ import (
 	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -24,7 +23,7 @@ import (
 	"sync"
 	"time"
 
-	"resonate/pkg/fs/durable"
+	"resonate/internal/folder/statefile"
 	"resonate/pkg/fs/private"
 )
 
@@ -63,7 +62,8 @@ type Store struct {
 	unsaved map[string]record // by ID. The page has to work on a full disk too
 }
 
-// New returns the store in dir, for a server at an address. If dir is "", sign-ins end with the process.
+// New returns the store in the machine's directory, for a server at an address. If dir is "", sign-ins end with the
+// process.
 func New(dir, address string) *Store {
 	return &Store{dir: dir, address: address, challenge: rand.Text(), unsaved: map[string]record{}}
 }
@@ -127,16 +127,10 @@ func (s *Store) Revoke(id string) error {
 	s.mu.Lock()
 	delete(s.unsaved, id)
 	s.mu.Unlock()
-	file, ok := s.file(id)
-	if !ok {
-		return nil
+	if file, ok := s.file(id); ok {
+		return file.Revoke(s.dir)
 	}
-	if err := durable.Remove(file); errors.Is(err, fs.ErrNotExist) {
-		return nil
-	} else if err != nil {
-		return fmt.Errorf("sign a browser out: %w", err)
-	}
-	return durable.SyncDir(s.dir)
+	return nil
 }
 
 // RevokeAll signs all browsers out.
@@ -152,7 +146,10 @@ func (s *Store) ids() ([]string, error) {
 	s.mu.Lock()
 	ids := slices.Collect(maps.Keys(s.unsaved))
 	s.mu.Unlock()
-	files, err := os.ReadDir(s.dir)
+	if s.dir == "" {
+		return ids, nil
+	}
+	files, err := os.ReadDir(filepath.Dir(statefile.Browsers.Path(s.dir)))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return ids, fmt.Errorf("list the signed-in browsers: %w", err)
 	}
@@ -166,8 +163,8 @@ func (s *Store) ids() ([]string, error) {
 var validID = regexp.MustCompile(`^[A-Z2-7]{26,}$`) // as rand.Text makes them
 
 // file returns where a sign-in is stored. The ID may come from a request.
-func (s *Store) file(id string) (path string, ok bool) {
-	return filepath.Join(s.dir, id), s.dir != "" && validID.MatchString(id)
+func (s *Store) file(id string) (_ *statefile.File, ok bool) {
+	return statefile.Browsers.For(id), s.dir != "" && validID.MatchString(id)
 }
 
 func (s *Store) load(id string) (r record, ok bool) {
@@ -175,14 +172,12 @@ func (s *Store) load(id string) (r record, ok bool) {
 	r, ok = s.unsaved[id]
 	s.mu.Unlock()
 	if file, named := s.file(id); named && !ok {
-		data, err := durable.ReadFile(file)
-		ok = err == nil && json.Unmarshal(data, &r) == nil && r.Key != ""
+		ok = file.LoadJSON(s.dir, &r) == nil && r.Key != ""
 	}
 	return r, ok
 }
 
 func (s *Store) save(r record) (saved bool) {
 	file, ok := s.file(r.ID)
-	data, err := json.Marshal(r)
-	return ok && err == nil && private.MkdirAll(s.dir) == nil && durable.ReplaceFile(file, data) == nil
+	return ok && private.MkdirAll(filepath.Dir(file.Path(s.dir))) == nil && file.WriteJSON(s.dir, r) == nil
 }
