@@ -2,12 +2,9 @@ package historydir
 
 import (
 	"context"
-	"encoding/binary"
-	"hash/crc32"
-	"os"
-	"path/filepath"
 	"slices"
 
+	"resonate/internal/folder/statefile"
 	"resonate/merkle"
 	"resonate/pkg/encoding/wire"
 	"resonate/pkg/fs/safefs"
@@ -15,8 +12,6 @@ import (
 
 // The totals of the history outlast a stop in a file of the state directory. It is written without a sync: if it is
 // missing or damaged, the history is read again. docs/formats/state.md describes it.
-
-const totalsFile = "history-totals"
 
 var totalsFormat = wire.Format{Err: merkle.ErrFormat}
 
@@ -54,25 +49,12 @@ func totalsFields(list *[]mirrorTotals) func(*wire.Codec) {
 	}
 }
 
-func encodeTotals(list []mirrorTotals) []byte {
-	b := wire.Append(make([]byte, crc32.Size), totalsFields(&list))
-	binary.BigEndian.PutUint32(b, crc32.ChecksumIEEE(b[crc32.Size:]))
-	return b
-}
-
-// decodeTotals returns nothing if b is damaged.
-func decodeTotals(b []byte) (list []mirrorTotals) {
-	intact := len(b) >= crc32.Size && binary.BigEndian.Uint32(b) == crc32.ChecksumIEEE(b[crc32.Size:])
-	if !intact || totalsFormat.Decode(b[crc32.Size:], totalsFields(&list)) != nil {
-		return nil
-	}
-	return list
-}
-
 // load takes the saved totals of the mirrors. Those with a change since the start are read again anyway.
 func (t *Totals) load() {
-	b, _ := os.ReadFile(filepath.Join(t.h.folder.State, totalsFile))
-	list := decodeTotals(b)
+	var list []mirrorTotals
+	if b, ok := statefile.HistoryTotals.Checked(t.h.folder.State); !ok || totalsFormat.Decode(b, totalsFields(&list)) != nil {
+		list = nil
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	byDir := map[string]*mirror{"": t.top}
@@ -109,10 +91,9 @@ func (t *Totals) save() {
 		return
 	}
 	t.unsaved = false
-	file := filepath.Join(t.h.folder.State, totalsFile)
 	if !slices.ContainsFunc(list, func(m mirrorTotals) bool { return m.entries > 0 }) {
-		_ = os.Remove(file) // there is usually none
-	} else if err := os.WriteFile(file, encodeTotals(list), 0o600); err != nil {
+		_ = statefile.HistoryTotals.Remove(t.h.folder.State) // there is usually none
+	} else if err := statefile.HistoryTotals.Write(t.h.folder.State, wire.Append(nil, totalsFields(&list))); err != nil {
 		t.h.log.Debug("cannot save the totals of the history: the next start reads it again", "cause", err)
 	}
 }

@@ -8,6 +8,9 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"resonate/internal/folder/statefile"
+	"resonate/pkg/encoding/wire"
 )
 
 // restarted closes the folder, calls meanwhile, and claims it again.
@@ -61,7 +64,7 @@ func TestTotalsFollowTheHistory(t *testing.T) {
 	h.wantRightTotals("after a stop", many+5)
 	h = h.restarted(func() { h.must(os.Remove(letter)) })
 	h.wantRightTotals("after a removal during a stop", many+4)
-	h = h.restarted(func() { h.must(os.Truncate(filepath.Join(h.folder.State, totalsFile), 50)) })
+	h = h.restarted(func() { h.must(os.Truncate(statefile.HistoryTotals.Path(h.folder.State), 50)) })
 	h.wantRightTotals("with a damaged file", many+4)
 	h.must(h.Trim(t.Context(), now, 100*time.Hour+time.Minute, 0))
 	h.wantRightTotals("after a trim", 104)
@@ -141,13 +144,13 @@ func TestLastKept(t *testing.T) {
 }
 
 func FuzzTotals(f *testing.F) {
-	f.Add(encodeTotals([]mirrorTotals{{}, {dir: "a/b", entries: 2, linked: []linkedFile{{inode: 1}}}})[4:])
+	f.Add(wire.Append(nil, totalsFields(&[]mirrorTotals{{}, {dir: "a/b", entries: 2, linked: []linkedFile{{inode: 1}}}})))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		var list []mirrorTotals
+		var list, again []mirrorTotals
 		if totalsFormat.Decode(b, totalsFields(&list)) != nil {
 			return
 		}
-		if again := decodeTotals(encodeTotals(list)); len(again) != len(list) {
+		if _ = totalsFormat.Decode(wire.Append(nil, totalsFields(&list)), totalsFields(&again)); len(again) != len(list) {
 			t.Errorf("got %d mirrors, want %d", len(again), len(list))
 		}
 	})
