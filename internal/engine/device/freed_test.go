@@ -3,13 +3,13 @@ package device
 import (
 	"log/slog"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"resonate/internal/folder"
+	"resonate/internal/folder/statefile"
 	"resonate/pkg/fs/safefs"
 )
 
@@ -63,7 +63,7 @@ func TestHowLongANameIsFreed(t *testing.T) {
 
 func TestVersionsOfAnEarlierRelease(t *testing.T) {
 	state := t.TempDir()
-	if err := os.WriteFile(filepath.Join(state, versionsFile), []byte(`"a b" `+strings.Repeat("07", 32)+" true\n"), 0o600); err != nil {
+	if err := os.WriteFile(statefile.DeviceVersions.Path(state), []byte(`"a b" `+strings.Repeat("07", 32)+" true\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if k := testDevice(t, state).versions.known["a b"]; k.content[0] != 7 || !k.cut {

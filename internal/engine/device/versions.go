@@ -2,23 +2,17 @@ package device
 
 import (
 	"errors"
-	"fmt"
 	"log/slog"
-	"os"
-	"path/filepath"
 
 	"resonate/internal/folder"
 	"resonate/internal/folder/statefile"
 	"resonate/merkle"
-	"resonate/pkg/fs/durable"
 	"resonate/pkg/fs/safefs"
 )
 
 const (
-	versionsFile = "versions" // in Login.State
-	versionLine  = "%q %x %t %t %d %o %d %t %q %t\n"
-	shortLine    = "%q %x %t\n" // all lines of a file that 0.8 has written
-	spareLines   = 4096         // by which the file may outgrow twice its last compacted length
+	shortLine  = "%q %x %t\n" // all lines of a file that 0.8 has written
+	spareLines = 4096         // by which the file may outgrow twice its last compacted length
 )
 
 // pathRecord is what a device has to do with a path.
@@ -50,14 +44,14 @@ func (k pathRecord) isFreedSince(since int64) bool {
 type versions struct {
 	root    *safefs.Root
 	log     *slog.Logger
-	file    string // "": nothing is stored
+	dir     string // the device's; "": nothing is stored
 	known   map[string]pathRecord
 	horizon func() int64 // see device.horizon
 	spare   int          // how many lines may be appended before the file is rewritten
 }
 
 func (v *versions) load(dir string) error {
-	v.file = filepath.Join(dir, versionsFile)
+	v.dir = dir
 	var path string
 	var hash []byte
 	var k pathRecord
@@ -68,9 +62,9 @@ func (v *versions) load(dir string) error {
 		}
 	}
 	f := &k.freed
-	text, err := durable.ReadFile(v.file)
-	short, long := statefile.File{Format: shortLine}, statefile.File{Format: versionLine}
-	return errors.Join(folder.IgnoreMissing(err),
+	text, err := statefile.DeviceVersions.Read(dir)
+	short, long := statefile.File{Format: shortLine}, statefile.DeviceVersions
+	return errors.Join(err,
 		short.ScanText(text, found, &path, &hash, &k.cut),
 		long.ScanText(text, found, &path, &hash, &k.cut, &k.wrote, &f.at, &f.mode, &f.mtime, &f.isDir, &f.to, &f.removed),
 	)
@@ -78,7 +72,8 @@ func (v *versions) load(dir string) error {
 
 func (k pathRecord) appendLine(text []byte, path string) []byte {
 	f := k.freed
-	return fmt.Appendf(text, versionLine, path, k.content[:], k.cut, k.wrote, f.at, f.mode, f.mtime, f.isDir, f.to, f.removed)
+	return statefile.DeviceVersions.AppendLine(text, path, k.content[:], k.cut, k.wrote,
+		f.at, f.mode, f.mtime, f.isDir, f.to, f.removed)
 }
 
 func (v *versions) set(path string, k pathRecord) {
@@ -144,19 +139,13 @@ func (v *versions) store(path string, k pathRecord, flush bool) error {
 	if v.known[path] = k; k == (pathRecord{}) {
 		delete(v.known, path)
 	}
-	if v.file == "" {
+	if v.dir == "" {
 		return nil
 	}
 	if v.spare--; v.spare < 0 { // also the first time, since a crash may have left half a line
 		return v.rewrite(path)
 	}
-	f, err := durable.OpenFile(v.file, os.O_WRONLY|os.O_APPEND, 0)
-	if err == nil {
-		if _, err = f.Write(k.appendLine(nil, path)); err == nil && flush {
-			err = f.Sync()
-		}
-		err = errors.Join(err, f.Close())
-	}
+	err := statefile.DeviceVersions.AppendSync(v.dir, k.appendLine(nil, path), flush)
 	if err != nil {
 		v.spare = 0
 	}
@@ -174,7 +163,7 @@ func (v *versions) rewrite(changed string) error {
 			text = k.appendLine(text, path)
 		}
 	}
-	err := durable.ReplaceFile(v.file, text)
+	err := statefile.DeviceVersions.Write(v.dir, text)
 	if err == nil {
 		v.spare = len(v.known) + spareLines
 	}
