@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -94,6 +93,7 @@ func Remove(state, name string) error {
 			return nil, fmt.Errorf("hook %.80q: %w", name, control.ErrNotFound)
 		}
 		_ = os.Remove(outputFile(state, name)) // on Windows, a running command has it open
+		_ = os.Remove(outputFile(state, name) + ".old")
 		return slices.Delete(all, at, at+1), statefile.HookDone.For(name).Remove(state)
 	})
 }
@@ -117,4 +117,4 @@ func update(state, name string, change func(all []Hook, at int, found bool) ([]H
 }
 
 // outputFile returns the file to which a hook's command prints. Each run empties it.
-func outputFile(state, name string) string { return filepath.Join(state, "hook-"+name+".log") }
+func outputFile(state, name string) string { return statefile.HookLog.For(name).Path(state) }

@@ -12,9 +12,11 @@ import (
 
 	"resonate/internal/control"
 	"resonate/internal/daemon/child"
+	"resonate/internal/daemon/service"
 	"resonate/internal/folder/statefile"
 	"resonate/internal/ui/display"
 	"resonate/internal/ui/terminal"
+	"resonate/pkg/fs/pathwatch"
 	"resonate/pkg/timers"
 )
 
@@ -23,6 +25,9 @@ const (
 	firstRetry = 10 * time.Second
 	lastRetry  = 10 * time.Minute
 )
+
+// trimInterval is how often the size of a hook's log is checked.
+const trimInterval = time.Minute
 
 // A Source is the node whose changes set off the hooks. Its methods are as Events and AwaitWhole of control.Daemon.
 type Source interface {
@@ -107,6 +112,7 @@ func (s *Set) load(ctx context.Context, parts *sync.WaitGroup) error {
 				defer close(stopped)
 				s.work(ctx, workers[i])
 			})
+			parts.Go(func() { boundLog(ctx, outputFile(s.state, h.Name)) })
 		}
 	}
 	s.locked(func() { s.workers, s.broken = workers, err })
@@ -182,6 +188,16 @@ func (s *Set) work(ctx context.Context, w *worker) {
 	}
 }
 
+// boundLog rotates a hook's log until ctx is done. A program that the hook has left running may print at any time.
+func boundLog(ctx context.Context, path string) {
+	var watch pathwatch.Watch // it lets a disk sleep
+	for timers.Sleep(ctx, timers.UntilTick(trimInterval)) == nil {
+		if watch.Changed(path) {
+			service.TrimLog(path)
+		}
+	}
+}
+
 // runCommand runs the command of a hook in the folder, and returns the end of its output.
 func (s *Set) runCommand(ctx context.Context, h Hook) (output string, err error) {
 	p, err := child.FindIn(s.dir, h.Command)
@@ -193,7 +209,8 @@ func (s *Set) runCommand(ctx context.Context, h Hook) (output string, err error)
 	defer cancel()
 	// A program that the command leaves running inherits the output. With a pipe, it would get SIGPIPE once this
 	// process no longer reads that, at the latest when the daemon restarts.
-	out, err := os.OpenFile(outputFile(s.state, h.Name), os.O_RDWR|os.O_CREATE|os.O_TRUNC|os.O_APPEND, 0o600)
+	_ = os.Truncate(outputFile(s.state, h.Name), 0) // with O_TRUNC, Windows would not write at the end of a trimmed log
+	out, err := os.OpenFile(outputFile(s.state, h.Name), os.O_RDWR|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
 		return "", err
 	}

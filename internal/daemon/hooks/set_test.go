@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"resonate/internal/control"
+	"resonate/internal/daemon/service"
 )
 
 // A bench is a node with one hook for the path conf. The command notes the state that it finds.
@@ -236,6 +237,28 @@ func FuzzDecode(f *testing.F) {
 		for _, h := range all {
 			if len(h.Command) == 0 || strings.ContainsAny(h.Name, `/\.`) {
 				t.Errorf("accepted %#v", h)
+			}
+		}
+	})
+}
+
+func TestLogOfAProgramLeftRunningIsBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t)
+		path := outputFile(b.state, "web")
+		out, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_APPEND, 0o600)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer out.Close()
+		for range 2 {
+			out.WriteString(strings.Repeat("x", 2*service.LogSize) + "end")
+			b.want(2 * trimInterval)
+			out.WriteString("next")
+			now, _ := os.ReadFile(path)
+			old, _ := os.ReadFile(path + ".old")
+			if string(now) != "next" || len(old) != service.LogSize || !strings.HasSuffix(string(old), "end") {
+				t.Fatalf("the log has %d bytes and the old one %d, want 4 and the last %d", len(now), len(old), service.LogSize)
 			}
 		}
 	})

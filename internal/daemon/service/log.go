@@ -2,6 +2,7 @@ package service
 
 import (
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 
@@ -27,6 +28,22 @@ func OpenLog(path string) (log *os.File, isNew bool, err error) {
 		return nil, false, fmt.Errorf("open the log: %w", err)
 	}
 	return log, missing != nil, nil
+}
+
+// TrimLog rotates a log that other programs keep open for appending. They would follow a rename, so it copies the end
+// of a large log to PATH.old, and empties the log. What they print in between is lost.
+func TrimLog(path string) {
+	log, err := durable.OpenFile(path, os.O_RDWR, 0)
+	if err != nil {
+		return // there is none, or the next call tries again
+	}
+	defer log.Close()
+	if size, _ := log.Seek(0, io.SeekEnd); size > LogSize {
+		end := make([]byte, LogSize)
+		n, _ := log.ReadAt(end, size-LogSize)
+		_ = log.Truncate(0) // first, since the disk may be full
+		_ = os.WriteFile(path+".old", end[:n], 0o600)
+	}
 }
 
 // A logWriter appends to the log at a path, and rotates it. It drops what it cannot write, so that a full disk does not
