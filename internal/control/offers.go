@@ -20,6 +20,7 @@ type Offer struct {
 	// pending. An accepted offer is not listed.
 	State string    `json:"state"`
 	Until time.Time `json:"until"`
+	Hint  string    `json:"hint,omitempty"` // what the user can do so that a queued offer arrives
 	// Files and Bytes are the size of the folder. They are 0 during a long scan.
 	Files int   `json:"files,omitempty"`
 	Bytes int64 `json:"bytes,omitempty"`

@@ -22,6 +22,7 @@ import (
 
 	"resonate/internal/control"
 	"resonate/internal/folder/statefile"
+	"resonate/internal/network/portmap"
 	"resonate/pkg/fs/flock"
 	"resonate/pkg/fs/pathwatch"
 )
@@ -74,9 +75,13 @@ func (o Offer) Answered() bool { return o.State == Accepted || o.State == Declin
 
 // Describe returns the offer for users, without its code.
 func (o Offer) Describe() control.Offer {
+	var hint string
+	if o.State == Queued {
+		hint = "if that machine is in another network, this one needs a public address: " + portmap.Command
+	}
 	return control.Offer{
 		ID: o.ID, Received: o.Received(), Folder: o.Folder, Path: o.Path, State: o.State, Until: o.Until,
-		Files: max(o.Files, 0), Bytes: max(o.Bytes, 0),
+		Files: max(o.Files, 0), Bytes: max(o.Bytes, 0), Hint: hint,
 		In: o.In, Peer: o.PeerName, Machine: o.Machine, MachineID: o.MachineID, ReadOnly: o.ReadOnly,
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"resonate/internal/control"
-	"resonate/internal/network/portmap"
 	"resonate/internal/ui/health"
 )
 
@@ -200,8 +199,7 @@ func Offers(list []control.Offer) string {
 func OfferState(o control.Offer) string {
 	switch o.State {
 	case "queued":
-		return "will be delivered when the machine is connected; if it is in another network, this one needs a " +
-			"public address: " + portmap.Command
+		return strings.TrimSuffix("will be delivered when the machine is connected; "+Text(o.Hint), "; ")
 	case "pending":
 		return "delivered, waiting for an answer"
 	}

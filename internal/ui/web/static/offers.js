@@ -13,8 +13,11 @@ const states = {
 
 const accessOf = it => it.read_only ? 'read-only' : 'with full access'
 
+// hintOf is the daemon's advice for an offer. It may end with a command, so it has no full stop.
+const hintOf = ({ hint }) => hint ? ' ' + hint[0].toUpperCase() + hint.slice(1) : ''
+
 // stateOf says what has become of an offer that this machine has made.
-const stateOf = offer => states[offer.state] + (offer.state === 'declined' ? '' : ` It is valid until ${when(offer.until)}.`)
+const stateOf = offer => states[offer.state] + (offer.state === 'declined' ? '' : ` It is valid until ${when(offer.until)}.`) + hintOf(offer)
 
 // sizeOf adds up the sizes of offered folders, as far as their machine has said them.
 function sizeOf(offers) {
@@ -39,7 +42,7 @@ function Several({ offers }) {
   const send = call => async () => { for (const offer of offers) await post(manage, call, { offer: offer.id }) }
   return html`<li><span class="busy"><${Icon} name=${received ? 'join' : 'share'} /></span>
       <p class="text">${received ? html`${peer} offers ${folders}: <span class="quiet">${some(offers.map(o => o.name))}</span>${sizeOf(offers)}`
-        : html`You offered ${folders} to ${peer}, ${accessOf(offers[0])}. <span class="quiet">${states[state]}</span>`}</p>
+        : html`You offered ${folders} to ${peer}, ${accessOf(offers[0])}. <span class="quiet">${states[state] + hintOf(offers[0])}</span>`}</p>
       <div class="actions"><button class="plain" aria-expanded=${open} onClick=${() => setOpen(!open)}>${open ? 'Hide' : 'Show each'}</button>
         ${received ? html`<${Button} class="plain" act=${send('decline')}>Decline all<//><${Button} class="primary" act=${() => acceptAll(offers)}>Accept all…<//>`
           : html`<${Button} act=${send('withdraw')}>${state === 'declined' ? 'Dismiss' : 'Withdraw'} all<//>`}</div></li>
