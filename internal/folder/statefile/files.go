@@ -203,8 +203,8 @@ var (
 
 // A device.
 var (
-	// DeviceLogin says whether it may only read, when it was added, and has its key or its password's SHA-256. While the
-	// file is damaged, the device cannot log in.
+	// DeviceLogin says whether it may only read, when it was added, and has its key or its password's SHA-256. While it
+	// is damaged, the device cannot log in.
 	DeviceLogin = rebuilt("login", Flushed, jsonValue).in(InDevice).watch()
 	// LimitedLogin takes its place if the login has a directory or an end, which earlier releases would ignore.
 	LimitedLogin = rebuilt("limited-login", Flushed, jsonValue).in(InDevice).watch()
@@ -246,7 +246,7 @@ var (
 	Router = rebuilt("router", Flushed, text).in(InMachine)
 	// Public has the public addresses, and the last request to the router.
 	Public = rebuilt("public.json", Flushed, jsonValue).in(InMachine).watch()
-	// Browsers has the key and the expiry of each sign-in to the page. While one is damaged, that browser is signed out.
+	// Browsers has the key and the expiry of each sign-in to the page. While one is damaged, its browser is signed out.
 	Browsers = rebuilt("browsers/*", Flushed, jsonValue).in(InMachine)
 	// MetricsToken is as RESTToken, for the metrics of all folders.
 	MetricsToken = refused("metrics-token", Flushed, text, removeToken).in(InMachine)
