@@ -21,6 +21,7 @@ import (
 	"resonate/internal/network/sshlogin"
 	"resonate/internal/node"
 	"resonate/internal/test/level"
+	"resonate/internal/ui/failure"
 	"resonate/internal/ui/web/signin"
 )
 
@@ -94,7 +95,11 @@ func (u stateUser) prepare(declared *statefile.File) (f *statefile.File, use fun
 			if !ok {
 				record, _ = homes.Record(u.Dir, u.Home)
 			}
-			return config.New().Inherit(record, u.Home, config.IsRule)
+			err := config.New().Inherit(record, u.Home, config.IsRule)
+			if usage, ok := errors.AsType[failure.Usage](err); ok { // the command prints both
+				return errors.New(usage.Cause + "; " + usage.Remedy)
+			}
+			return err
 		}
 	case statefile.RESTToken:
 		use = func() error { return listen("127.0.0.1:0") }
