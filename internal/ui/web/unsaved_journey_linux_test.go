@@ -105,7 +105,7 @@ func (n *namesakes) largeMerge() {
 	n.press("Compare large.txt")
 	n.replace("Merged file, section 2 of 2", "end")
 	n.press("Use these lines from This machine")
-	first := evaluate[string](n.page, `target("Merged file, section 1").value`)
+	first := evaluate[string](n.page, `target("Merged file").value`) // it now fits one field
 	if !strings.HasPrefix(first, "here\na line") || !strings.HasSuffix(first, "machines\nend") {
 		n.t.Errorf("got a text from %.20q to %q, want the choice and the edit", first, first[max(0, len(first)-20):])
 	}
