@@ -52,7 +52,8 @@ func totalsFields(list *[]mirrorTotals) func(*wire.Codec) {
 // load takes the saved totals of the mirrors. Those with a change since the start are read again anyway.
 func (t *Totals) load() {
 	var list []mirrorTotals
-	if b, ok := statefile.HistoryTotals.Checked(t.h.folder.State); !ok || totalsFormat.Decode(b, totalsFields(&list)) != nil {
+	b, ok := statefile.HistoryTotals.Checked(t.h.folder.State)
+	if !ok || totalsFormat.Decode(b, totalsFields(&list)) != nil {
 		list = nil
 	}
 	t.mu.Lock()
