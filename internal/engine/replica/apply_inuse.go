@@ -27,9 +27,6 @@ func (h inUseHost) Awaits(path string, version merkle.Vector) bool {
 
 // checkUnused returns an error if putting e at path would take a file from a program.
 func (ap *applier) checkUnused(path string, e *merkle.Entry, probe inuse.Probe) error {
-	if size := ap.catalog.CurrentDisk(path).Size; probe.Dirs != nil { // a group has just compared the file with its record
-		probe.NoDatabase = size > 0 && !appfiles.IsDatabaseSize(size) && appfiles.Named(path).Root == path
-	}
 	if renamed := !e.Live() && ap.mountView.arrivedAs(path, e) != ""; renamed || reconcile.EditsInPlace(ap.tree.Get(path), e) {
 		return probe.CheckEdit(path)
 	}
@@ -42,7 +39,10 @@ func (ap *applier) checkPut(put *placer.Put) error {
 	switch displaces := does == placer.Swap || does == placer.Remove; {
 	case displaces && put.CopyPath == "":
 		probe := ap.mountView.probe()
-		probe.Dirs, probe.NoWriter = put.Dirs, put.NoWriter
+		if size := ap.catalog.CurrentDisk(put.Path).Size; put.InGroup {
+			probe.NoDatabase = size > 0 && !appfiles.IsDatabaseSize(size) && appfiles.Named(put.Path).Root == put.Path
+		}
+		probe.NoWriter = put.NoWriter
 		return ap.checkUnused(put.Path, put.Entry, probe)
 	case displaces, does == placer.Create && ap.backlog.databaseOf(put.Path) != "":
 		return ap.mountView.probe().Check(put.Path)

@@ -45,7 +45,7 @@ func TestUnreadFileIsNotDeleted(t *testing.T) {
 		settled(t, a)
 		a.inLoop(func(r *Replica) {
 			r.paths.setHashing("f", &hashState{trigger: changecheck.ByScan})
-			r.scanner.hashed(&reader.Result{Path: "f", Err: row.err}, nil)
+			r.scanner.hashed(&reader.Result{Path: "f", Err: row.err})
 			p := r.problems.First("f")
 			if p == nil || !strings.Contains(p.Cause, row.cause) || (r.blockedAt("") != nil) != row.blocks {
 				t.Errorf("%v: got the problem %+v, which blocks: %v", row.err, p, r.blockedAt(""))

@@ -175,7 +175,7 @@ func (ap *applier) commitFile(p *placer.Prepared, keep func(placer.Displaced)) e
 	before := time.Now()
 	ap.noteOwnWrite(path, p.Content.Disk())
 	use := ap.useOf(path)
-	if use.Bulk = p.Dirs != nil; p.Expect.Kind == merkle.File && ap.at(path).held == nil {
+	if use.Bulk = p.InGroup; p.Expect.Kind == merkle.File && ap.at(path).held == nil {
 		use.Previous = editors.Previous{Content: p.Old, Size: p.Expect.Size}
 	}
 	replacing := ap.editors.Replacing(path, p.Content.Temp(), p.Entry, use)

@@ -155,8 +155,6 @@ func (rc *receiver) intendAhead(in *incoming) error {
 
 // commitInPlace applies what is still to be applied of a group. The rest returns to the queue.
 func (rc *receiver) commitInPlace(b *applyGroup) {
-	dirs := rc.root.Survey()
-	defer dirs.Close()
 	var singles []*incoming
 	for _, w := range b.paths {
 		in, err := w.in, cmp.Or(w.err, b.err)
@@ -169,11 +167,11 @@ func (rc *receiver) commitInPlace(b *applyGroup) {
 		switch queued := slices.Contains(rc.at(in.path).incoming, in); {
 		case w.bundle != nil:
 			if queued && !failed && in.bundle == w.bundle && rc.bundleJoinsInPlace(in) {
-				rc.putBundle(w, dirs)
+				rc.putBundle(w)
 				rc.enqueueUnwritten(w)
 				rc.commitBundle(w)
 			}
-			if dirs.Close(); w.temp != "" {
+			if w.temp != "" {
 				rc.temps.RemoveTreeOrRetry(w.temp)
 			}
 		case !queued || b.damaged:
@@ -183,21 +181,21 @@ func (rc *receiver) commitInPlace(b *applyGroup) {
 		}
 	}
 	if rc.o.CacheSize > 0 { // see keepSuperseded, which needs the time at which a file enters the history
-		rc.putAll(singles, dirs)
+		rc.putAll(singles)
 	} else {
-		rc.temps.ArchiveBeside(func() { rc.putAll(singles, dirs) })
+		rc.temps.ArchiveBeside(func() { rc.putAll(singles) })
 	}
 }
 
 // putAll applies versions whose contents and intents are durable.
-func (rc *receiver) putAll(versions []*incoming, dirs *safefs.DirCache) {
+func (rc *receiver) putAll(versions []*incoming) {
 	now, puts := time.Now(), make([]placer.Prepared, len(versions))
 	rc.bases.CountNew(len(versions), now)
 	err := rc.placer.Together(func() error {
 		ahead := inuse.CheckAhead(rc.root, rc.filesAt(versions))
 		defer ahead.Stop()
 		for i, in := range versions {
-			puts[i] = rc.prepareInGroup(in, dirs, ahead.Closed(i, dirs), now)
+			puts[i] = rc.prepareInGroup(in, ahead.Closed(i), now)
 		}
 		return nil
 	})
@@ -206,7 +204,7 @@ func (rc *receiver) putAll(versions []*incoming, dirs *safefs.DirCache) {
 		if err != nil || p.Does == placer.Nothing || at.first() != in || at.is(unpublished) {
 			continue
 		}
-		if p.Does == placer.SetMetadata && !rc.isUntouched(in.path, dirs, nil) { // unlike a swap, it cannot be undone
+		if p.Does == placer.SetMetadata && !rc.isUntouched(in.path, nil) { // unlike a swap, it cannot be undone
 			continue
 		}
 		in.away = ""
@@ -232,7 +230,7 @@ func (rc *receiver) filesAt(versions []*incoming) []string {
 
 // prepareInGroup prepares the put of a version, if that is still its next step. Otherwise the result does nothing.
 // closed is the stat of its file, if that is known to have no writer.
-func (rc *receiver) prepareInGroup(in *incoming, dirs *safefs.DirCache, closed *safefs.Info, now time.Time) (none placer.Prepared) {
+func (rc *receiver) prepareInGroup(in *incoming, closed *safefs.Info, now time.Time) (none placer.Prepared) {
 	if rc.at(in.path).first() != in {
 		return none
 	}
@@ -240,11 +238,11 @@ func (rc *receiver) prepareInGroup(in *incoming, dirs *safefs.DirCache, closed *
 	f := rc.backlog.facts(in.path, rc.at(in.path), now)
 	s, o := rc.planner.step(in, &f, now)
 	in.phase = phaseQueued
-	if s.Do != reconcile.DoPut || o.exists() || f.Change.Found || !rc.isPlainChange(in, s.Plan, &f) || !rc.isUntouched(in.path, dirs, closed) {
+	if s.Do != reconcile.DoPut || o.exists() || f.Change.Found || !rc.isPlainChange(in, s.Plan, &f) || !rc.isUntouched(in.path, closed) {
 		return none
 	}
 	put := rc.applier.newPut(in.path, in.theirs, &in.content, nil)
-	if put.Away, put.Dirs, put.NoWriter = in.away, dirs, closed != nil; put.InPlace != keepsFile(in, &f) {
+	if put.Away, put.InGroup, put.NoWriter = in.away, true, closed != nil; put.InPlace != keepsFile(in, &f) {
 		return none
 	}
 	if p, ready, _ := rc.applier.preparePut(put, noFlush); ready {
@@ -255,13 +253,13 @@ func (rc *receiver) prepareInGroup(in *incoming, dirs *safefs.DirCache, closed *
 
 // isUntouched reports whether verifyUnchanged would surely accept a path. Unlike that, it starts no scan. known is the
 // path's stat, or nil.
-func (rc *receiver) isUntouched(path string, dirs *safefs.DirCache, known *safefs.Info) bool {
+func (rc *receiver) isUntouched(path string, known *safefs.Info) bool {
 	var info safefs.Info
 	var err error
 	if known != nil {
 		info = *known
 	} else {
-		info, err = dirs.Lstat(path)
+		info, err = rc.root.Lstat(path)
 	}
 	if have := rc.catalog.LastDisk(path); have.Kind != 0 {
 		return err == nil && folder.SameDisk(have, info) && !rc.reread.Has(path, reread.Boot) && rc.scanner.attributesAsRecorded(path, info)
@@ -271,13 +269,13 @@ func (rc *receiver) isUntouched(path string, dirs *safefs.DirCache, known *safef
 
 // putBundle renames the written files of a further bundle into their directory. It never replaces a file: those that
 // cannot be renamed continue alone.
-func (rc *receiver) putBundle(w *groupPath, dirs *safefs.DirCache) {
+func (rc *receiver) putBundle(w *groupPath) {
 	written, placed := w.written, newBundled(len(w.written.Files))
 	for i, temp := range written.Files.Paths(w.temp) {
 		path, disk := written.paths[i], written.Disk(i)
 		rc.applier.noteOwnWrite(path, disk)
 		before := time.Now()
-		now, err := rc.placer.AddIn(dirs, "build.add", temp, path)
+		now, err := rc.placer.AddAndStat("build.add", temp, path)
 		if err != nil {
 			rc.ownWrites.Drop(path)
 			rc.log.Debug("file was not applied with its bundle", "path", path, "cause", err)

@@ -52,10 +52,8 @@ func (rc *receiver) mayStore(in *incoming) bool {
 // fitsDatabase reports whether a version and the other files of its database were made for each other.
 func (rc *receiver) fitsDatabase(in *incoming) bool {
 	if database := rc.backlog.databaseOf(in.path); database != "" {
-		survey := rc.root.Survey()
-		defer survey.Close()
 		// This is asked in each turn, so it must not start a scan, which would cause the next turn.
-		return rc.isUntouched(database, survey, nil) && rc.applier.senderWithOther(in, database) == nil
+		return rc.isUntouched(database, nil) && rc.applier.senderWithOther(in, database) == nil
 	}
 	return !rc.applier.hasUnseenJournal(in)
 }

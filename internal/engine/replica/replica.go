@@ -112,7 +112,11 @@ func (r *Replica) Run(ctx context.Context) error {
 	r.scanner.startScan("", true)
 	r.loop.Go(func() { r.pruner.Run(r.ctx) })
 	r.loop.WakeIn(markerInterval)
-	r.loop.AfterEach(r.passOnFindings)
+	r.loop.Wrap(func(work func()) {
+		defer r.root.KeepDirs()() // for one step only: its cause may be that a directory was moved
+		work()
+		r.passOnFindings()
+	})
 	// Compute the tree's hashes now, while the peers are being dialed. The first hello needs them.
 	r.tree.Root()
 	loop.Run(r.loop, r.watcher.Batches(), r.scanner.observe, r.runTurn)

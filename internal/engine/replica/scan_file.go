@@ -105,11 +105,11 @@ func (sc *scanner) unchanged(path string) {
 
 // isAsFound reports whether a path is still as it was found. A deleted directory raises only one event, which does not
 // lead to the new files in it that are not published yet.
-func (sc *scanner) isAsFound(c *change, lost lostDirs, survey *safefs.DirCache) bool {
+func (sc *scanner) isAsFound(c *change, lost lostDirs) bool {
 	if c.attrs == nil && lost.above(c.path) != "" {
 		return true
 	}
-	info, err := survey.Lstat(c.path)
+	info, err := sc.root.Lstat(c.path)
 	switch {
 	case c.cause == reconcile.LockedMerge, c.cause == reconcile.Implied: // the rebase of a locked merge checks that itself
 		return true

@@ -31,8 +31,7 @@ func (sc *scanner) observe(b watcher.Batch) {
 	}
 	var there []statResult
 	defer sc.evidence.Use(b.Change)()
-	lost, survey := sc.lostDirs(), sc.root.Survey()
-	defer survey.Close()
+	lost := sc.lostDirs()
 	for _, path := range b.Paths { // missing paths first: they may have been moved
 		if path == "." {
 			sc.foundGoneIn("", changecheck.ByEvent)
@@ -40,7 +39,7 @@ func (sc *scanner) observe(b watcher.Batch) {
 		if path == "." || lost.scanAbove(path) {
 			continue
 		}
-		info, err := survey.Lstat(path)
+		info, err := sc.root.Lstat(path)
 		sc.noteUnknownName(path, info, folder.Absent(err))
 		if err != nil || folder.IsOurs(path) {
 			sc.scanPath(path, changecheck.ByEvent)

@@ -30,7 +30,7 @@ func TestReadAndGone(t *testing.T) {
 			t.Fatal(err)
 		}
 		r.scanner.reports++ // the watcher's report was dealt with before the result
-		r.scanner.hashed(&reader.Result{Job: job, Info: info, Stable: true, Blocks: merkle.BlockList{}}, r.root.Survey())
+		r.scanner.hashed(&reader.Result{Job: job, Info: info, Stable: true, Blocks: merkle.BlockList{}})
 		if c := r.at("gone").change; c != nil && c.attrs != nil {
 			t.Errorf("%+v is to be published", c.attrs)
 		}
@@ -59,7 +59,7 @@ func TestVersionGoesOnAfterARead(t *testing.T) {
 		return waits
 	})
 	b.inLoop(func(r *Replica) {
-		r.scanner.hashed(&reader.Result{Path: "f", Err: fs.ErrNotExist}, nil)
+		r.scanner.hashed(&reader.Result{Path: "f", Err: fs.ErrNotExist})
 	})
 	holds(t, tree{"f": "agreed"}, a, b)
 }
@@ -76,7 +76,7 @@ func TestReadThoughItRests(t *testing.T) {
 		}
 		r.paths.setHashing("f", &hashState{trigger: changecheck.ByScan, info: info, until: time.Now().Add(time.Minute)})
 		r.paths.mark("f", unsteady)
-		r.scanner.hashed(&reader.Result{Path: "f", Size: info.Size, Info: info, Stable: true, Blocks: merkle.BlockList{}}, r.root.Survey())
+		r.scanner.hashed(&reader.Result{Path: "f", Size: info.Size, Info: info, Stable: true, Blocks: merkle.BlockList{}})
 		r.scanner.readUnsteady(time.Now().Add(2 * time.Minute))
 	})
 }

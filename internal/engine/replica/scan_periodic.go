@@ -32,11 +32,9 @@ const eventLag = 250 * time.Millisecond
 
 // scanClosed checks the files that writers have closed. Other events have caused most of them to be read already.
 func (sc *scanner) scanClosed() {
-	survey := sc.root.Survey()
-	defer survey.Close()
 	for _, path := range sc.watcher.Closed() {
 		sc.unfinished.NoteFinished(path, time.Now())
-		info, err := survey.Lstat(path)
+		info, err := sc.root.Lstat(path)
 		switch {
 		case err != nil || info.Kind != safefs.File: // events report these
 		case sc.asFound(path, info):

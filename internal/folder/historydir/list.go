@@ -19,7 +19,6 @@ import (
 type keptWalk struct {
 	*History
 	each  func(control.HistoryVersion) error
-	stats *safefs.DirCache
 	dirs  bool                   // yield all directories, not only the empty ones
 	skips func(path string) bool // if set: the paths that are left out, with all below them
 }
@@ -35,25 +34,22 @@ func ignoreNotKept(err error) error {
 
 // Kept yields the files, links and empty directories in the history for p and below. "" means the whole folder.
 func (h *History) Kept(p string, each func(control.HistoryVersion) error) error {
-	stats := h.root.Survey()
-	defer stats.Close()
-	return keptWalk{History: h, each: each, stats: stats}.keptAt(p)
+	defer h.root.KeepDirs()()
+	return keptWalk{History: h, each: each}.keptAt(p)
 }
 
 // KeptTrees is like Kept for several paths, of which none is below another. It yields all archived directories,
 // including those above the paths, and reads each directory once.
 func (h *History) KeptTrees(paths []string, each func(control.HistoryVersion) error) error {
-	stats := h.root.Survey()
-	defer stats.Close()
-	return keptWalk{History: h, each: each, stats: stats, dirs: true}.keptAt(paths...)
+	defer h.root.KeepDirs()()
+	return keptWalk{History: h, each: each, dirs: true}.keptAt(paths...)
 }
 
 // KeptNamed yields the files and links in the history for those paths directly in dir for which wanted is true. It
 // reads only the names of the others.
 func (h *History) KeptNamed(dir string, wanted func(path string) bool, each func(control.HistoryVersion) error) error {
-	stats := h.root.Survey()
-	defer stats.Close()
-	w := keptWalk{History: h, stats: stats}
+	defer h.root.KeepDirs()()
+	w := keptWalk{History: h}
 	w.skips = func(p string) bool {
 		parent, _ := merkle.SplitPath(p)
 		return len(p) > len(dir) && (parent != dir || !wanted(p))
@@ -150,7 +146,7 @@ func (w keptWalk) keptWhole(file, p string, at time.Time) error {
 	if w.skips != nil && w.skips(p) {
 		return nil
 	}
-	info, err := w.stats.Lstat(file)
+	info, err := w.root.Lstat(file)
 	if err != nil {
 		return ignoreNotKept(err)
 	}
@@ -223,7 +219,7 @@ func (w keptWalk) keptBelow(dir, mirror string) error {
 		if w.skips != nil && w.skips(sub) {
 			continue
 		}
-		if info, err := w.stats.Lstat(mirror + "/" + name); err != nil || info.Kind != safefs.Dir {
+		if info, err := w.root.Lstat(mirror + "/" + name); err != nil || info.Kind != safefs.Dir {
 			continue
 		}
 		if err := w.keptBelow(sub, mirror+"/"+name); err != nil {

@@ -190,10 +190,9 @@ func byDir(a, b *mirror) int { return strings.Compare(a.dir, b.dir) }
 
 // compare finds those of some mirrors that have changed without a report.
 func (t *Totals) compare(mirrors []*mirror) {
-	stats := t.h.root.Survey()
-	defer stats.Close()
+	defer t.h.root.KeepDirs()()
 	for _, m := range mirrors {
-		info, _ := stats.Lstat(path.Join(folder.HistoryDir, m.dir))
+		info, _ := t.h.root.Lstat(path.Join(folder.HistoryDir, m.dir))
 		t.mu.Lock()
 		if !t.due[m] && (info.Kind == 0 || m.mtime != info.MTime || m.ctime != info.CTime) {
 			t.markStale(m)

@@ -21,7 +21,7 @@ var largeTypes = map[string]int{
 	"internal/engine/replica.applier":       165,
 	"internal/engine/replica.publisher":     139,
 	"internal/engine/replica.receiver":      130,
-	"pkg/fs/safefs.Root":                    129,
+	"pkg/fs/safefs.Root":                    128,
 	"internal/folder.Rules":                 130,
 	"internal/engine/state/catalog.Catalog": 115,
 	"internal/engine/replica.ledger":        116,

@@ -131,6 +131,7 @@ func (r *Root) RemoveDir(l Label, path string) error {
 		if err := r.exact(path); err != nil {
 			return err
 		}
+		defer r.dirs.drop(path)
 		return p.rmdir()
 	}))
 }
@@ -173,30 +174,24 @@ func (r *Root) onExact(l Label, a, b, exact string, do func(a, b nameInDir) erro
 
 // on2 is on for two paths.
 func (r *Root) on2(l Label, a, b string, do func(a, b nameInDir) error) error {
-	return r.on2With(r.place, l, a, b, do)
-}
-
-// A finder finds the place of a path. The caller closes it.
-type finder func(path string) (nameInDir, error)
-
-// on2With is on2 with a given way to find the places.
-func (r *Root) on2With(find finder, l Label, a, b string, do func(a, b nameInDir) error) error {
 	if err := Valid(a); err != nil {
 		return err
 	}
 	if err := r.beforeOp(l, b); err != nil {
 		return err
 	}
-	pa, err := find(a)
+	pa, err := r.place(a)
 	if err != nil {
 		return err
 	}
 	defer pa.close()
-	pb, err := find(b)
+	pb, err := r.place(b)
 	if err != nil {
 		return err
 	}
 	defer pb.close()
+	defer r.dirs.drop(a)
+	defer r.dirs.drop(b)
 	defer r.unsynced.add(a, b)
 	defer r.spelled.noteRenamed(a, b)
 	return do(pa, pb)

@@ -1,91 +1,111 @@
 package safefs
 
 import (
+	"slices"
 	"strings"
-	"syscall"
+	"sync"
+	"sync/atomic"
+	"time"
 )
 
-// surveyDirs bounds how many directories a Survey holds open.
-const surveyDirs = 64
+const (
+	maxOpenDirs = 8
+	maxDirAge   = 2 * time.Millisecond // for how long a stat may follow a directory that a user has moved
+)
 
-// A DirCache speeds up Lstat, Open or MoveAndStat of many paths, by resolving each directory only once. It follows a
-// directory that is moved meanwhile, so keep it only briefly. It is not safe for concurrent use.
-type DirCache struct {
-	root *Root
-	dirs map[string]nameInDir // by path; the names are empty
+// A dirCache holds the last few directories open, so that a stat takes one system call instead of three.
+type dirCache struct {
+	mu      sync.Mutex
+	keepers int        // calls of KeepDirs that have not ended
+	dirs    []*openDir // the oldest first
+	drops   uint64     // counts the calls of drop
 }
 
-// Survey returns a new Survey, which must be closed.
-func (r *Root) Survey() *DirCache { return &DirCache{root: r, dirs: make(map[string]nameInDir)} }
-
-// Lstat is Root.Lstat.
-func (s *DirCache) Lstat(path string) (_ Info, err error) {
-	defer wrapError(&err, "lstat", path)
-	s.makeRoom()
-	p, err := s.place(path)
-	if err != nil {
-		return Info{}, err
-	}
-	defer p.close()
-	return s.root.lstatAt(p, path)
+// An openDir is a directory that is closed when its last user releases it. The cache counts as one.
+type openDir struct {
+	path   string
+	fd     int
+	opened time.Time
+	others atomic.Int32 // users besides the first
 }
 
-// Lacks reports whether the directory of path surely has no such name. It makes no error value, unlike Lstat.
-func (s *DirCache) Lacks(path string) bool {
-	s.makeRoom()
-	p, err := s.place(path)
-	if err != nil {
-		return false
-	}
-	defer p.close()
-	_, err = p.lstat()
-	return err == syscall.ENOENT
-}
-
-// Open is Root.Open.
-func (s *DirCache) Open(path string) (*Reader, error) {
-	s.makeRoom()
-	p, err := s.place(path)
-	if err != nil || s.root.spelled != nil { // exact names need the whole path
-		p.close()
-		return s.root.Open(path)
-	}
-	defer p.close()
-	fd, info, err := s.root.openRegular(p.fd, p.name, syscall.O_RDONLY)
-	if err != nil {
-		return nil, pathError("open", path, err)
-	}
-	return s.root.reader(fd, path, info), nil
-}
-
-// makeRoom closes the directories if no more fit: callers go from one directory to the next. No place may be in use.
-func (s *DirCache) makeRoom() {
-	if len(s.dirs) == surveyDirs {
-		s.Close()
+func (d *openDir) release() {
+	if d.others.Add(-1) < 0 {
+		closeFD(d.fd)
 	}
 }
 
-func (s *DirCache) place(path string) (nameInDir, error) {
-	if err := validDir(path); err != nil {
-		return nameInDir{}, err
-	}
-	end := strings.LastIndexByte(path, '/')
-	dir := path[:max(end, 0)]
-	p, known := s.dirs[dir]
-	if !known {
-		var err error
-		if p, err = s.root.place(path); err != nil || len(s.dirs) == surveyDirs {
-			return p, err
+// KeepDirs lets the stats of all goroutines share their open directories, until the caller calls end.
+//
+// No stat uses a directory that was opened before KeepDirs, before this Root moved or removed it, or more than
+// maxDirAge ago. Within these bounds a stat follows a directory that a user moves. Nothing else does: each change, and
+// each open of a file, resolves its path again. Windows keeps nothing open, since that would block renames.
+func (r *Root) KeepDirs() (end func()) {
+	r.dirs.keep(1)
+	return func() { r.dirs.keep(-1) }
+}
+
+func (c *dirCache) keep(keepers int) {
+	c.mu.Lock()
+	c.keepers += keepers
+	c.mu.Unlock()
+	c.drop("")
+}
+
+// drop forgets the directories at and below a path. "" is the root.
+func (c *dirCache) drop(path string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.drops++
+	c.remove(func(d *openDir) bool { return isBelow(d.path, path) })
+}
+
+func (c *dirCache) remove(matches func(*openDir) bool) {
+	c.dirs = slices.DeleteFunc(c.dirs, func(d *openDir) bool {
+		if !matches(d) {
+			return false
 		}
-		s.dirs[dir] = p
-	}
-	return nameInDir{fd: p.fd, name: path[end+1:]}, nil
+		d.release()
+		return true
+	})
 }
 
-// Close closes the directories.
-func (s *DirCache) Close() {
-	for _, p := range s.dirs {
-		p.close()
+// isBelow reports whether path is at or below dir.
+func isBelow(path, dir string) bool {
+	rest, ok := strings.CutPrefix(path, dir)
+	return ok && (dir == "" || rest == "" || rest[0] == '/')
+}
+
+// openParent opens a directory, which the caller releases. With reuse, one from the cache will do. Otherwise the new
+// one replaces that, so that the stat after a change looks where the change was made.
+func (r *Root) openParent(path string, reuse bool) (*openDir, error) {
+	c, now := &r.dirs, time.Now()
+	c.mu.Lock()
+	for _, d := range c.dirs {
+		if reuse && d.path == path && now.Sub(d.opened) < maxDirAge {
+			d.others.Add(1)
+			c.mu.Unlock()
+			return d, nil
+		}
 	}
-	clear(s.dirs)
+	drops := c.drops
+	c.mu.Unlock()
+
+	fd, err := r.open(r.fd, path, dirFlags, 0)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.remove(func(old *openDir) bool { return old.path == path })
+	if err != nil {
+		return nil, err
+	}
+	d := &openDir{path: path, fd: fd, opened: now}
+	if c.keepers > 0 && !HandlesBlock && c.drops == drops { // after a drop, it may have been moved since the open
+		if len(c.dirs) == maxOpenDirs {
+			oldest := c.dirs[0]
+			c.remove(func(old *openDir) bool { return old == oldest })
+		}
+		d.others.Add(1)
+		c.dirs = append(c.dirs, d)
+	}
+	return d, nil
 }

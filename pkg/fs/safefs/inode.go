@@ -1,6 +1,7 @@
 package safefs
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 )
@@ -21,13 +22,15 @@ func (r *Root) Expect(path string, number uint64) Inode { return Inode{r, path, 
 
 // Chmod is Root.Chmod. A file that cannot be opened is changed by name, without the inode check.
 func (i Inode) Chmod(l Label, perm uint32) error {
-	return pathError("chmod", i.path, i.root.onDir(l, i.path, func(p nameInDir) error {
-		err := i.onOpen(func(fd int) error { return fchmod(fd, perm) })
-		if errors.Is(err, fs.ErrPermission) {
-			return p.chmod(perm)
-		}
-		return err
-	}))
+	if err := cmp.Or(validDir(i.path), i.root.At(l)); err != nil {
+		return pathError("chmod", i.path, err)
+	}
+	defer i.root.unsynced.add(i.path)
+	err := i.onOpen(func(fd int) error { return fchmod(fd, perm) })
+	if errors.Is(err, fs.ErrPermission) {
+		err = i.root.at(i.path, func(p nameInDir) error { return p.chmod(perm) })
+	}
+	return pathError("chmod", i.path, err)
 }
 
 // SetXattrs is Root.SetXattrs.

@@ -28,6 +28,7 @@ func (r *Root) Close() error {
 
 func (r *Root) closeDescriptors() error {
 	r.pins.close()
+	r.dirs.drop("")
 	return closeFD(r.fd)
 }
 

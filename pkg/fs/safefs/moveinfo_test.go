@@ -31,18 +31,8 @@ func TestMovesTell(t *testing.T) {
 	if _, err := r.MoveAndStat("move", "d/a", "d/b"); !errors.Is(err, fs.ErrExist) {
 		t.Errorf("MoveAndStat over something that is there: %v", err)
 	}
-	s := r.Survey()
-	defer s.Close()
-	for _, name := range []string{"a", "b"} {
-		info, err := s.MoveAndStat("move", "d/"+name, name)
-		must(t, err)
-		same("Survey.MoveAndStat", name, info)
-	}
-	if _, err := s.MoveAndStat("move", "a", "b"); !errors.Is(err, fs.ErrExist) {
-		t.Errorf("Survey.MoveAndStat over something that is there: %v", err)
-	}
-	if _, err := s.MoveAndStat("move", "a", "d/../../a"); err == nil {
-		t.Error("Survey.MoveAndStat has left the root")
+	if _, err := r.MoveAndStat("move", "d/a", "d/../../a"); err == nil {
+		t.Error("MoveAndStat has left the root")
 	}
 }
 

@@ -71,6 +71,7 @@ func (r *Root) Pin(dir string) error {
 		return nil
 	}
 	r.pins.now.Store(&pin{dir, fd, info})
+	r.dirs.drop(dir)
 	if old != nil {
 		r.pins.used = append(r.pins.used, old.fd)
 	}

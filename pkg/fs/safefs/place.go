@@ -10,24 +10,31 @@ import (
 type nameInDir struct {
 	fd    int
 	name  string
-	owned bool  // fd is ours to close, not the root's
-	held  *Root // the root that lends fd, if it is ours to release
+	owned bool     // fd is ours to close, not the root's
+	dir   *openDir // the directory that lends fd, if it is ours to release
+	held  *Root    // the root that lends fd, if it is ours to release
 }
 
 // place finds the parent directory of path, which is valid. The caller closes it.
-func (r *Root) place(path string) (nameInDir, error) {
+func (r *Root) place(path string) (nameInDir, error) { return r.find(path, false) }
+
+// placeToStat is place for a call that changes nothing and reads no content: see KeepDirs.
+func (r *Root) placeToStat(path string) (nameInDir, error) { return r.find(path, true) }
+
+func (r *Root) find(path string, reuse bool) (nameInDir, error) {
 	i := strings.LastIndexByte(path, '/')
 	if i < 0 {
 		return r.borrow(r.fd, path)
 	}
-	if pinned := r.pins.now.Load(); pinned != nil && pinned.dir == path[:i] {
+	pinned := r.pins.now.Load()
+	if pinned != nil && pinned.dir == path[:i] {
 		return r.borrow(pinned.fd, path[i+1:])
 	}
-	fd, err := r.open(r.fd, path[:i], dirFlags, 0)
+	d, err := r.openParent(path[:i], reuse || pinned != nil && isBelow(path, pinned.dir)) // no user moves those
 	if err != nil {
 		return nameInDir{}, err
 	}
-	return nameInDir{fd: fd, name: path[i+1:], owned: true}, nil
+	return nameInDir{fd: d.fd, name: path[i+1:], dir: d}, nil
 }
 
 // borrow returns a place in the root or in a pinned directory.
@@ -51,6 +58,9 @@ func (r *Root) at(path string, do func(nameInDir) error) error {
 func (p nameInDir) close() {
 	if p.owned {
 		closeFD(p.fd)
+	}
+	if p.dir != nil {
+		p.dir.release()
 	}
 	if p.held != nil {
 		p.held.release()

@@ -8,17 +8,9 @@ import (
 )
 
 // Lstat describes the file at path, without following a symbolic link.
-func (r *Root) Lstat(path string) (_ Info, err error) {
-	defer wrapError(&err, "lstat", path)
-	if err := validDir(path); err != nil {
-		return Info{}, err
-	}
-	p, err := r.place(path)
-	if err != nil {
-		return Info{}, err
-	}
-	defer p.close()
-	return r.lstatAt(p, path)
+func (r *Root) Lstat(path string) (Info, error) {
+	info, _, err := r.Allocated(path)
+	return info, err
 }
 
 // Allocated is Lstat, and also returns the bytes of the blocks that the file takes on the disk, as du counts them.
@@ -27,13 +19,16 @@ func (r *Root) Allocated(path string) (_ Info, bytes int64, err error) {
 	if err := validDir(path); err != nil {
 		return Info{}, 0, err
 	}
-	p, err := r.place(path)
+	p, err := r.placeToStat(path)
 	if err != nil {
 		return Info{}, 0, err
 	}
 	defer p.close()
 	info, bytes, err := p.allocated()
-	if err := cmp.Or(err, r.exact(path)); err != nil {
+	if _, refused := err.(*NameError); err == nil || refused { // a short name is another spelling too
+		err = cmp.Or(r.exact(path), err)
+	}
+	if err != nil {
 		return Info{}, 0, err
 	}
 	return r.seen(info), bytes, nil
@@ -44,18 +39,6 @@ func (r *Root) seen(info Info) Info {
 		return info
 	}
 	return r.Seen(info)
-}
-
-// lstatAt describes the file at p, which is the place of path.
-func (r *Root) lstatAt(p nameInDir, path string) (Info, error) {
-	info, err := p.lstat()
-	if _, refused := err.(*NameError); err == nil || refused { // a short name is another spelling too
-		err = cmp.Or(r.exact(path), err)
-	}
-	if err != nil {
-		return Info{}, err
-	}
-	return r.seen(info), nil
 }
 
 // ReadDir lists a directory in no order, without "." and "..". Outside Linux the kinds are unknown.

@@ -6,7 +6,8 @@
 // RESOLVE_NO_SYMLINKS and RESOLVE_NO_MAGICLINKS, and without that call by a walk that opens one element at a time with
 // O_NOFOLLOW. The operation itself is then one *at call on the parent directory that was found, so swapping a directory
 // for a link in between has no effect. One race remains: if a directory is moved out of the root during an operation,
-// the operation still acts on it. Mounts below the root are crossed.
+// the operation still acts on it. A stat may be a moment later: see KeepDirs. Mounts below the root are
+// crossed.
 //
 // On Windows a descriptor is a handle, and the walk uses NtCreateFile. Its errors are translated to those of Unix, and
 // Limits reports what it cannot store. Handles share reading, writing and deleting with other programs.
@@ -93,6 +94,7 @@ type Root struct {
 	open  opener
 	fault func(Label) error
 	pins  pins
+	dirs  dirCache
 
 	unsynced unsynced
 

@@ -25,7 +25,7 @@ func (r *Root) mountRoot(path string) (is, known bool, _ error) {
 	if err := Valid(path); err != nil {
 		return false, false, pathError("statx", path, err)
 	}
-	p, err := r.place(path)
+	p, err := r.placeToStat(path)
 	if err != nil {
 		return false, false, pathError("statx", path, err)
 	}

@@ -65,8 +65,7 @@ type Mount interface {
 // A Probe checks the files of one folder.
 type Probe struct {
 	Root  *safefs.Root
-	Mount Mount            // nil: there is none
-	Dirs  *safefs.DirCache // if not nil, a faster way to find that a file has no companions
+	Mount Mount // nil: there is none
 
 	NoDatabase bool // the file that is checked is neither a database nor a journal
 	NoWriter   bool // the system has just been asked about it: see ParallelCheck
@@ -93,7 +92,7 @@ func (p Probe) CheckForUser(path string) error {
 // header only if a file with the name of a companion is open.
 func (p Probe) CheckEdit(path string) error {
 	for _, file := range filesOf(path, appfiles.ByName) {
-		if file == path && p.NoWriter || file != path && p.isMissing(file) {
+		if file == path && p.NoWriter || file != path && p.NoDatabase {
 			continue
 		}
 		if p.hasWriter(file) && (file == path || slices.Contains(p.Files(path), file)) {
@@ -101,10 +100,6 @@ func (p Probe) CheckEdit(path string) error {
 		}
 	}
 	return nil
-}
-
-func (p Probe) isMissing(file string) bool {
-	return p.NoDatabase || p.Dirs != nil && p.Dirs.Lacks(file)
 }
 
 // Files returns the paths of the database that path belongs to, or else only path.

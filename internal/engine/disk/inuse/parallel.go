@@ -21,30 +21,28 @@ type ParallelCheck struct {
 func CheckAhead(root *safefs.Root, paths []string) *ParallelCheck {
 	a := &ParallelCheck{root: root, paths: paths, closed: make([]atomic.Pointer[safefs.Info], len(paths))}
 	a.worker.Go(func() {
-		dirs := root.Survey()
-		defer dirs.Close()
 		for i := len(paths) - 1; int64(i) > a.reached.Load(); i-- {
-			a.closed[i].Store(a.check(i, dirs))
+			a.closed[i].Store(a.check(i))
 		}
 	})
 	return a
 }
 
 // Closed returns the stat of file i if no program is seen to have it open for writing. It returns nil if one has, or
-// if the file cannot be opened. dirs belongs to the caller.
-func (a *ParallelCheck) Closed(i int, dirs *safefs.DirCache) *safefs.Info {
+// if the file cannot be opened.
+func (a *ParallelCheck) Closed(i int) *safefs.Info {
 	a.reached.Store(int64(i))
 	if info := a.closed[i].Load(); info != nil {
 		return info
 	}
-	return a.check(i, dirs)
+	return a.check(i)
 }
 
-func (a *ParallelCheck) check(i int, dirs *safefs.DirCache) *safefs.Info {
+func (a *ParallelCheck) check(i int) *safefs.Info {
 	if a.paths[i] == "" {
 		return nil
 	}
-	f, err := dirs.Open(a.paths[i])
+	f, err := a.root.Open(a.paths[i])
 	if err != nil {
 		return nil
 	}

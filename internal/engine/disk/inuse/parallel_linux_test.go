@@ -19,9 +19,7 @@ func TestAheadClearsOnlyClosedFiles(t *testing.T) {
 	}
 	defer writer.Close()
 	paths := []string{"", "open", "closed", "missing", ""}
-	dirs := f.Folder.Root.Survey()
-	defer dirs.Close()
-	want, err := dirs.Lstat("closed")
+	want, err := f.Folder.Root.Lstat("closed")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,7 +30,7 @@ func TestAheadClearsOnlyClosedFiles(t *testing.T) {
 			clear(a.closed)
 		}
 		for i, path := range paths {
-			if got := a.Closed(i, dirs); (got != nil) != (path == "closed") || got != nil && *got != want {
+			if got := a.Closed(i); (got != nil) != (path == "closed") || got != nil && *got != want {
 				t.Errorf("checked by the %s, %q has the stat %v", who, path, got)
 			}
 		}

@@ -49,23 +49,10 @@ func (p *Prepared) Commit() (Result, error) {
 	return Result{}, nil
 }
 
-// A renamer is the folder's root, or its open directories.
-type renamer interface {
-	MoveAndStat(l safefs.Label, from, to string) (safefs.Info, error)
-	ExchangeIf(l safefs.Label, a, b string, expected func(safefs.Info) bool) (atA, atB safefs.Info, err error)
-}
-
-func (p *Prepared) renamer() renamer {
-	if p.Dirs != nil {
-		return p.Dirs
-	}
-	return p.pl.root
-}
-
 func (p *Prepared) create() (Result, error) {
 	var now safefs.Info
 	err := p.pl.InWritable(p.Path, func() (err error) {
-		now, err = p.renamer().MoveAndStat("apply.new", p.Content.temp, p.Path)
+		now, err = p.pl.root.MoveAndStat("apply.new", p.Content.temp, p.Path)
 		return err
 	})
 	if errors.Is(err, fs.ErrExist) {
@@ -83,7 +70,7 @@ func (p *Prepared) swap() (res Result, err error) {
 	var now safefs.Info
 	err = pl.InWritable(p.Path, func() (err error) {
 		expected := func(old safefs.Info) bool { return folder.SameDisk(p.Expect, old) }
-		_, now, err = p.renamer().ExchangeIf("apply.swap", temp, p.Path, expected)
+		_, now, err = p.pl.root.ExchangeIf("apply.swap", temp, p.Path, expected)
 		return err
 	})
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, safefs.ErrOtherInode) {

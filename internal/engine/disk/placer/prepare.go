@@ -8,7 +8,6 @@ import (
 	"resonate/internal/folder/index"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
-	"resonate/pkg/fs/safefs"
 )
 
 // A Put gives one path a new version.
@@ -22,8 +21,8 @@ type Put struct {
 	Unstorable bool       // the disk cannot store the entry, so the path is only cleared
 	Away       string     // the temporary name for a file that is removed
 
-	Dirs     *safefs.DirCache // the open directories of its group, or nil
-	NoWriter bool             // the group has just found that no program has the file at the path open for writing
+	InGroup  bool // a group has just compared the file at the path with its record
+	NoWriter bool // the group has just found that no program has the file at the path open for writing
 }
 
 // An Action is what the commit of a Put does. Between a directory and another kind, that is only the removal: the

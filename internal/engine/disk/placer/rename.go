@@ -44,10 +44,10 @@ func (pl *Placer) Add(l safefs.Label, temp, path string) error {
 	return pl.InWritable(path, func() error { return pl.root.Move(l, temp, path) })
 }
 
-// AddIn is Add with the open directories of a group. It returns the stat of the file.
-func (pl *Placer) AddIn(dirs *safefs.DirCache, l safefs.Label, temp, path string) (now safefs.Info, err error) {
+// AddAndStat is Add, and also returns the stat of the file.
+func (pl *Placer) AddAndStat(l safefs.Label, temp, path string) (now safefs.Info, err error) {
 	err = pl.InWritable(path, func() (err error) {
-		now, err = dirs.MoveAndStat(l, temp, path)
+		now, err = pl.root.MoveAndStat(l, temp, path)
 		return err
 	})
 	return now, err

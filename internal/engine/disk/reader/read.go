@@ -29,15 +29,9 @@ func (w *worker) readBatch(batch []task) (single []Result) {
 	if batch[0].Trigger == changecheck.ByScan {
 		defer fo.Turn.Last()()
 	}
-	open := fo.Root.Open
-	if batch[0].group != nil { // its files share their directories
-		survey := fo.Root.Survey()
-		defer survey.Close()
-		open = survey.Open
-	}
 	for i, t := range batch {
 		res := Result{Job: t.Job}
-		f, err := open(t.Path)
+		f, err := fo.Root.Open(t.Path)
 		if err == nil {
 			err = w.read(f, &res)
 			f.Close()

@@ -7,7 +7,6 @@ import (
 
 	"resonate/internal/folder"
 	"resonate/merkle"
-	"resonate/pkg/fs/safefs"
 	"resonate/syncproto"
 )
 
@@ -38,7 +37,7 @@ func (s *Manager) ReadInline(path string, size int64) []byte { return readInline
 
 func readInline(fo *folder.Folder, path string, size int64) []byte {
 	data := make([]byte, size)
-	if !readSmall(fo, fo.Root.Open, path, data) {
+	if !readSmall(fo, path, data) {
 		return nil
 	}
 	return data
@@ -47,13 +46,11 @@ func readInline(fo *folder.Folder, path string, size int64) []byte {
 // readBundled reads those files of an announcement that are not in memory, and appends them to buffer. If one cannot be
 // read, no content is sent inline, and the peer asks for each.
 func readBundled(fo *folder.Folder, a *syncproto.Announcement, buffer []byte) []byte {
-	survey := fo.Root.Survey()
-	defer survey.Close()
 	for i := 0; i < len(a.Contents); i++ {
 		if f := &a.Files[i]; int64(len(a.Contents[i])) < f.Size {
 			start := len(buffer)
 			buffer = slices.Grow(buffer, int(f.Size))[:start+int(f.Size)]
-			if a.Contents[i] = buffer[start:]; !readSmall(fo, survey.Open, merkle.Join(a.Path, f.Name), a.Contents[i]) {
+			if a.Contents[i] = buffer[start:]; !readSmall(fo, merkle.Join(a.Path, f.Name), a.Contents[i]) {
 				a.Contents = nil
 			}
 		}
@@ -62,11 +59,11 @@ func readBundled(fo *folder.Folder, a *syncproto.Announcement, buffer []byte) []
 }
 
 // readSmall fills data from the start of a file, and reports whether it could.
-func readSmall(fo *folder.Folder, open func(string) (*safefs.Reader, error), path string, data []byte) bool {
+func readSmall(fo *folder.Folder, path string, data []byte) bool {
 	if !fo.Rules.MaySend(path) {
 		return false
 	}
-	f, err := open(path)
+	f, err := fo.Root.Open(path)
 	if err != nil {
 		return false
 	}

@@ -33,19 +33,19 @@ type Loop struct {
 	timer      *time.Timer
 	due        time.Time // when timer fires; zero: never
 	conditions []*condition
-	afterEach  func()
+	step       func(work func())
 }
 
 // New returns a loop that runs until ctx ends.
 func New(ctx context.Context) *Loop {
 	return &Loop{
 		ctx: ctx, calls: make(chan func(), 256), urgent: make(chan func()), ended: make(chan struct{}), timer: time.NewTimer(time.Hour),
-		bulk: make(chan struct{}, 1), afterEach: func() {},
+		bulk: make(chan struct{}, 1), step: func(work func()) { work() },
 	}
 }
 
-// AfterEach makes Run call f after each posted function and each event, before the next one. Call it before Run.
-func (l *Loop) AfterEach(f func()) { l.afterEach = f }
+// Wrap makes Run pass each posted function, event and turn to step, which must call it. Call Wrap before Run.
+func (l *Loop) Wrap(step func(work func())) { l.step = step }
 
 // Context returns the context that ends the loop.
 func (l *Loop) Context() context.Context { return l.ctx }
@@ -59,19 +59,18 @@ func Run[E any](l *Loop, events <-chan E, handle func(E), turn func(now time.Tim
 		case <-l.ctx.Done():
 			return
 		case f := <-l.calls:
-			f()
+			l.step(f)
 		case f := <-l.urgent:
-			f()
+			l.step(f)
 		case e := <-events:
-			handle(e)
+			l.step(func() { handle(e) })
 		case <-l.timer.C:
 			l.due = time.Time{}
 		}
-		l.afterEach()
 		l.runUrgent()
 		runReady(l, events, handle)
 		l.runUrgent()
-		turn(time.Now())
+		l.step(func() { turn(time.Now()) })
 	}
 }
 
@@ -80,11 +79,10 @@ func (l *Loop) runUrgent() {
 	for {
 		select {
 		case f := <-l.urgent:
-			f()
+			l.step(f)
 		default:
 			return
 		}
-		l.afterEach()
 	}
 }
 
@@ -93,16 +91,15 @@ func runReady[E any](l *Loop, events <-chan E, handle func(E)) {
 	for end := time.Now().Add(3 * time.Millisecond); time.Now().Before(end); {
 		select {
 		case f := <-l.calls:
-			f()
+			l.step(f)
 		case e, open := <-events:
 			if !open {
 				return
 			}
-			handle(e)
+			l.step(func() { handle(e) })
 		default:
 			return
 		}
-		l.afterEach()
 	}
 }
 
