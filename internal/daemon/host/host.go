@@ -21,6 +21,7 @@ import (
 	"resonate/internal/ui/terminal"
 	"resonate/internal/ui/web"
 	"resonate/pkg/fs/pathwatch"
+	"resonate/pkg/sys/process"
 	"resonate/syncproto/sshconn"
 )
 
@@ -71,6 +72,7 @@ func Run(ctx context.Context, o Options) error {
 	h.ctx, h.stop = context.WithCancelCause(ctx)
 	defer h.stop(nil)
 	pathwatch.Enable()
+	process.RelaxTimers()
 	runner.PaceHeap(h.ctx, o.Console.Env)
 	hangups, restore := runner.TakeHangups()
 	defer restore()

@@ -27,6 +27,7 @@ import (
 	"resonate/internal/ui/terminal"
 	"resonate/pkg/fs/pathwatch"
 	"resonate/pkg/fs/private"
+	osprocess "resonate/pkg/sys/process"
 	"resonate/pkg/sys/sessionbus"
 )
 
@@ -64,6 +65,9 @@ func (f *Folder) Run(ctx context.Context, c terminal.Console, begin func(context
 	defer cancel()
 	pacer := heapPacer{ofPass: f.onePass() || folder.IsPortable(f.Settings.Dir)}
 	pacer.apply(ctx, f.env)
+	if !f.role.temporary() {
+		osprocess.RelaxTimers()
+	}
 	o, err := p.open(ctx)
 	if err == nil && !f.role.temporary() {
 		pathwatch.Enable()

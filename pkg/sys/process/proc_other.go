@@ -2,10 +2,15 @@
 
 package process
 
-import "syscall"
+import (
+	"os/exec"
+	"syscall"
+)
 
 // stopWithParent does nothing here: if we are killed, the process keeps running.
 func stopWithParent(*syscall.SysProcAttr) {}
+
+func startUnrelaxed(cmd *exec.Cmd) error { return cmd.Start() }
 
 // InForeground is unknown here, so a command whose input is no terminal cannot prompt on one.
 func InForeground() bool { return false }

@@ -34,7 +34,7 @@ type Group struct {
 // Start starts cmd. The caller waits for it, and then closes the Group.
 func Start(cmd *exec.Cmd, scope Scope) (*Group, error) {
 	cmd.SysProcAttr = scope.Attributes()
-	if err := cmd.Start(); err != nil {
+	if err := startUnrelaxed(cmd); err != nil {
 		return nil, err
 	}
 	return &Group{cmd.Process, scope}, nil
