@@ -2,10 +2,13 @@ package runner
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"log/slog"
 	"time"
 
 	"resonate/internal/control"
+	"resonate/pkg/timers"
 )
 
 // At most arrivalLines changes are logged in each arrivalWindow, so that a large transfer does not bury other lines.
@@ -26,7 +29,17 @@ func (f *Folder) logsArrivals() bool {
 	return !f.role.temporary() && f.hosting == nil && f.Manager == nil && f.Settings.Config == ""
 }
 
-// note logs an event if it is such a change. It never fails.
+// errTooMany means that no more changes are logged in the current window.
+var errTooMany = errors.New("too many changes to log")
+
+// run logs until ctx ends. It does not listen for the rest of a full window, so that bulk work builds no events.
+func (a *arrivals) run(ctx context.Context, listen func(context.Context, func(control.Event) error) error) {
+	for errors.Is(listen(ctx, a.note), errTooMany) {
+		_ = timers.Sleep(ctx, arrivalWindow-time.Since(a.since)) // if ctx ends, so does listen
+	}
+}
+
+// note logs an event if it is such a change.
 func (a *arrivals) note(e control.Event) error {
 	if e.Kind != "applied" || e.Equal || e.Peer == nil {
 		return nil
@@ -36,9 +49,9 @@ func (a *arrivals) note(e control.Event) error {
 	}
 	peer := cmp.Or(e.Peer.Name, e.Peer.ID)
 	switch a.count++; {
-	case a.count == arrivalLines+1:
-		a.log.Info("more changes are arriving; resonate audit lists them all")
 	case a.count > arrivalLines:
+		a.log.Info("more changes are arriving; resonate audit lists them all")
+		return errTooMany
 	case e.From != "":
 		a.log.Info("received a rename", "path", e.Path, "old_path", e.From, "from", peer)
 	case e.What == "deleted":

@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"resonate/internal/control"
@@ -12,13 +13,25 @@ import (
 func TestArrivalsAreLimited(t *testing.T) {
 	var out strings.Builder
 	a := arrivals{log: slog.New(slog.NewTextHandler(&out, nil))}
-	now, peer := time.Now(), &control.NodeName{Name: "desktop"}
-	_ = a.note(control.Event{Time: now, Kind: "published", Path: "own"})
-	_ = a.note(control.Event{Time: now, Kind: "applied", Path: "equal", Peer: peer, Equal: true})
-	for range 1000 {
-		_ = a.note(control.Event{Time: now, Kind: "applied", Path: "f", Peer: peer})
-	}
-	_ = a.note(control.Event{Time: now.Add(arrivalWindow), Kind: "applied", Path: "g", What: "deleted", Peer: peer})
+	synctest.Test(t, func(t *testing.T) {
+		var feed control.Feed
+		go a.run(t.Context(), feed.Listen)
+		send := func(e control.Event) {
+			synctest.Wait()
+			e.Time, e.Peer = time.Now(), &control.NodeName{Name: "desktop"}
+			feed.Publish(e)
+			synctest.Wait()
+		}
+		send(control.Event{Kind: "applied", Path: "equal", Equal: true})
+		for range 100 {
+			send(control.Event{Kind: "applied", Path: "f"})
+		}
+		if feed.HasListeners() {
+			t.Error("events are still built for a full window")
+		}
+		time.Sleep(arrivalWindow)
+		send(control.Event{Kind: "applied", Path: "g", What: "deleted"})
+	})
 	for text, want := range map[string]int{
 		"\n": arrivalLines + 2, "msg=received path=f from=desktop": arrivalLines, "more changes": 1, `a deletion" path=g`: 1,
 	} {

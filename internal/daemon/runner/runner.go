@@ -220,7 +220,7 @@ func (p *process) serve(ctx context.Context, o opened, c terminal.Console, begin
 	}
 	if p.logsArrivals() {
 		parts.Go(func() error {
-			_ = r.Changes(ctx, (&arrivals{log: p.log}).note) // it ends with ctx
+			(&arrivals{log: p.log}).run(ctx, r.AppliedChanges)
 			return nil
 		})
 	}

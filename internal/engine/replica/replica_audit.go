@@ -26,6 +26,11 @@ func (r *Replica) Changes(ctx context.Context, report func(control.Event) error)
 	return r.audit.Listen(ctx, report)
 }
 
+// AppliedChanges is Changes for those that come from peers.
+func (r *Replica) AppliedChanges(ctx context.Context, report func(control.Event) error) error {
+	return r.audit.ListenToApplied(ctx, report)
+}
+
 // Audit implements control.Daemon.
 func (r *Replica) Audit(ctx context.Context) (control.AuditPlace, error) { return r.audit.Place(ctx) }
 

@@ -45,9 +45,10 @@ type Writer struct {
 
 	audit   *audit.Log // nil: not open
 	feed    control.Feed
-	due     time.Time // when the audit is written at the latest; zero: no record waits
-	writing bool      // a worker is writing it
-	merges  []merge   // the latest, oldest first
+	applied control.Feed // has only the events of that kind
+	due     time.Time    // when the audit is written at the latest; zero: no record waits
+	writing bool         // a worker is writing it
+	merges  []merge      // the latest, oldest first
 }
 
 // New returns the Writer of a folder.
@@ -65,6 +66,11 @@ func (j *Writer) Close() {
 // Listen calls report with each event until ctx ends. Any goroutine may call it.
 func (j *Writer) Listen(ctx context.Context, report func(control.Event) error) error {
 	return j.feed.Listen(ctx, report)
+}
+
+// ListenToApplied is Listen for the changes that come from peers. No other event is built for it.
+func (j *Writer) ListenToApplied(ctx context.Context, report func(control.Event) error) error {
+	return j.applied.Listen(ctx, report)
 }
 
 // HasListeners reports whether anybody listens to events. Any goroutine may call it.
@@ -101,6 +107,9 @@ func (j *Writer) Add(rec audit.Record) {
 	rec = j.AddSilently(rec)
 	if j.feed.HasListeners() {
 		j.feed.Publish(eventOf(rec, j.self, j.host.NodeName))
+	}
+	if rec.Kind == audit.Applied && j.applied.HasListeners() {
+		j.applied.Publish(eventOf(rec, j.self, j.host.NodeName))
 	}
 }
 
