@@ -105,11 +105,7 @@ func (ld *ledger) equalToAny() bool {
 }
 
 // sharesLocks reports whether the folder has another member that can take locks. Stores and forgotten members cannot.
-func (ld *ledger) sharesLocks() bool {
-	return slices.ContainsFunc(ld.Members().List(), func(m members.Member) bool {
-		return m.ID != members.ID(ld.self) && !m.Forgotten && !m.Store
-	})
-}
+func (ld *ledger) sharesLocks() bool { return ld.Members().HasOtherMachine() }
 
 // anyKey reports whether match is true for any key of m.
 func anyKey[K comparable, V any](m map[K]V, match func(K) bool) bool {

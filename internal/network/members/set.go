@@ -115,6 +115,17 @@ func (s *Set) List() []Member {
 	return out
 }
 
+// HasOtherMachine reports whether there is a member besides this node that is not a store.
+func (s *Set) HasOtherMachine() bool {
+	v := s.current.Load()
+	for id := range v.known {
+		if id != v.self.ID() && v.isMember(id) && (v.profiles[id] == nil || !v.profiles[id].store) {
+			return true
+		}
+	}
+	return false
+}
+
 func byAdmission(a, b Member) int {
 	return cmp.Or(a.Since.Compare(b.Since), bytes.Compare(a.ID[:], b.ID[:]))
 }
