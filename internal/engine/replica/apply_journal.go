@@ -67,7 +67,10 @@ func (ap *applier) isOwnJournal(journal string, info safefs.Info) bool {
 
 // inOpenDatabase reports whether path belongs to a database that a program has open in the plain folder.
 func (ap *applier) inOpenDatabase(path string) bool {
-	if ap.mountView.probe().CheckEdit(path) == nil {
+	database, probe := appfiles.Named(path).Root, ap.mountView.probe()
+	info, err := ap.root.Lstat(database) // a header is read last: the rename of another file must not read it
+	probe.NoDatabase = database == path && !appfiles.IsDatabaseSize(info.Size)
+	if err != nil || probe.CheckEdit(path) == nil {
 		return false
 	}
 	u, _ := appfiles.Of(path, ap.IsDatabase)

@@ -153,7 +153,7 @@ func TestMoveBelowAFileAsksForNoLock(t *testing.T) {
 		r.setDisk("brief", index.Disk{Kind: merkle.File}, nil)
 		r.scanner.scanPath("moved", changecheck.ByEvent)
 		m := &renames.Pair{From: "moved", To: "brief/moved", Inode: r.catalog.CurrentDisk("moved").Inode, Kind: merkle.File}
-		if got := r.publisher.tryMove(m, time.Now()); got != moveInParts {
+		if got := r.publisher.tryMove(m, r.checkMarker, time.Now()); got != moveInParts {
 			t.Errorf("the outcome is %d, want moveInParts", got)
 		}
 	})

@@ -33,6 +33,9 @@ func (pb *publisher) beginOwnMove(from, to string, token merkle.Token) (_ *treeO
 	return op, true
 }
 
+// movesPerSend is how many waiting moves are sent together, so that a peer applies some while this node makes the next.
+const movesPerSend = 128
+
 // commitMove makes a move in the tree under the lock that has the token, and announces it.
 func (pb *publisher) commitMove(from, to string, token merkle.Token) {
 	op, ok := pb.beginOwnMove(from, to, token)
@@ -48,7 +51,7 @@ func (pb *publisher) commitMove(from, to string, token merkle.Token) {
 		pb.flushRenames()
 	}
 	for _, p := range pb.peers {
-		if !pb.unflushed.late && (!p.GathersMoves() || pb.isLargeTree(from)) {
+		if !pb.unflushed.late && (pb.renames.Count()%movesPerSend <= 1 || pb.isLargeTree(from)) {
 			pb.sessions.Pump(p) // at once: a peer needs less time to show the move than this node needs for the rest
 			runtime.Gosched()   // the connection's writer would wait for this goroutine
 		}

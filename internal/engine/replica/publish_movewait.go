@@ -3,6 +3,7 @@ package replica
 import (
 	"cmp"
 	"maps"
+	"sync"
 	"time"
 
 	"resonate/internal/engine/disk/changecheck"
@@ -42,13 +43,14 @@ func (pb *publisher) publishReadyMoves(now time.Time) {
 	pb.publishParents(moves...)
 	var ended, lacking []*renames.Pair
 	manyEdited := pb.manyEdited(moves)
+	hasMarker := sync.OnceValue(pb.checkMarker) // all old names were found missing before it is asked
 	for _, m := range moves {
 		if m.Route != renames.AsMove { // an earlier move has taken its old name along
 			continue
 		}
 		outcome := moveInParts
 		if !m.Edited || !manyEdited {
-			outcome = pb.tryMove(m, now)
+			outcome = pb.tryMove(m, hasMarker, now)
 		}
 		switch outcome {
 		case moveWaits:
@@ -104,7 +106,7 @@ func (pb *publisher) manyEdited(moves []*renames.Pair) bool {
 }
 
 // tryMove publishes a waiting move if it can.
-func (pb *publisher) tryMove(m *renames.Pair, now time.Time) moveOutcome {
+func (pb *publisher) tryMove(m *renames.Pair, hasMarker func() bool, now time.Time) moveOutcome {
 	locks := pb.publishLocks.State(now)
 	switch {
 	case !pb.hasLeftName(m):
@@ -138,7 +140,7 @@ func (pb *publisher) tryMove(m *renames.Pair, now time.Time) moveOutcome {
 		return moveWaits
 	}
 	switch {
-	case !pb.isMovable(m), !pb.checkMarker():
+	case !pb.isMovable(m), !hasMarker():
 		return moveOutdated
 	case pb.publishMove(m.From, m.To):
 		if pb.tree.Get(m.From).Live() { // it could not be logged
@@ -180,7 +182,7 @@ func (pb *publisher) publishParents(moves ...*renames.Pair) {
 
 // scanQueuedAbove finds the changes of the new directories above a path that still wait to be read as a whole.
 func (pb *publisher) scanQueuedAbove(path string) {
-	for dir := dirOf(path); dir != "" && !pb.tree.Get(dir).IsDir(); dir = dirOf(dir) {
+	for dir := dirOf(path); dir != "" && pb.tree.Kind(dir) != merkle.Dir; dir = dirOf(dir) {
 		if p := pb.at(dir); p.change == nil && p.hashing != nil && p.hashing.dir != nil {
 			pb.scanner.scanPath(dir, changecheck.ByEvent)
 			pb.approvals.triageFound()

@@ -43,6 +43,9 @@ func (m *Matcher) SetRoute(p *Pair, route Route) {
 // AnyMove reports whether a pair has the route AsMove.
 func (m *Matcher) AnyMove() bool { return len(m.leaving) > 0 }
 
+// Count returns the number of those pairs.
+func (m *Matcher) Count() int { return len(m.leaving) }
+
 // Moves returns those pairs, in the order of their new names.
 func (m *Matcher) Moves() []*Pair {
 	return slices.SortedFunc(maps.Values(m.leaving), func(a, b *Pair) int { return strings.Compare(a.To, b.To) })

@@ -75,9 +75,6 @@ func nested(a, b string) bool {
 	return strings.HasPrefix(b, a) && (len(a) == len(b) || b[len(a)] == '/')
 }
 
-// GathersMoves reports whether the last move has joined others. More are likely to follow in this turn.
-func (a *outbox) GathersMoves() bool { return len(a.moves) > 1 }
-
 func (o *Operation) message(seq uint64) syncproto.Message {
 	by, state := o.By, o.State
 	var uncertain *syncproto.Uncertain
