@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"resonate/internal/reconcile"
@@ -46,6 +47,7 @@ func (rc *receiver) beginStaged(in *incoming, plan reconcile.Plan) {
 	b := &applyGroup{
 		top: in.path, expected: int(in.below) + 1, begun: time.Now(), lastArrival: time.Now(), arrived: make(map[string]bool), fetch: make(map[string]bool),
 	}
+	rc.gathering = append(rc.gathering, b)
 	rc.joinStaged(b, in, plan)
 	rc.noteArrival(b)
 	rc.loop.WakeIn(gatherPause)
@@ -91,7 +93,8 @@ func (rc *receiver) noteArrival(b *applyGroup) {
 
 // closeStagedDirs closes the staged directories that have waited long enough, or that a move into them waits for.
 func (rc *receiver) closeStagedDirs(now time.Time) {
-	for _, b := range rc.paths.stagedDirs() {
+	rc.gathering = slices.DeleteFunc(rc.gathering, func(b *applyGroup) bool { return b.closed })
+	for _, b := range rc.gathering {
 		switch wait := min(gatherPause-now.Sub(b.lastArrival), gatherTime-now.Sub(b.begun)); {
 		case b.closed:
 		case wait > 0 && !rc.notes.Due.HasTargetBelow(b.top):

@@ -17,6 +17,7 @@ type receiver struct {
 	backlog   *backlog
 
 	forming     *applyGroup          // of the versions that are ready in this turn, or nil
+	gathering   []*applyGroup        // of new directories; some may have been closed since the last turn
 	stagers     chan struct{}        // a token for each new directory that is being written
 	inBatches   map[batchID]*inBatch // on their way in
 	openBatches map[*peer]*inBatch   // the batch that each peer is announcing
