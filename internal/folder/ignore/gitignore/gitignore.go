@@ -122,7 +122,7 @@ func (d *directory) tracksIn(dir string) bool { return d.tree != nil && d.tree.T
 // excludes returns the pattern that ignores a path in d unless git tracks it, or nil.
 func (l *Layer) excludes(d *directory, path string, isDir bool) *ignore.Rule {
 	by := d.excluded
-	if by == nil {
+	if by == nil && len(d.git) > 0 {
 		by = d.git.find(path, isDir, func(path string, by ignore.Rule, how ignore.Leniency) bool {
 			return how == ignore.OtherCase && !d.anyCase || l.spares(path, by, how)
 		})
