@@ -203,7 +203,7 @@ func TestDirectoryGoesAfterItsContent(t *testing.T) {
 func (r *Replica) ordered(changes ...*change) []cleared {
 	var list []cleared
 	for _, c := range changes {
-		list = append(list, cleared{change: c, facts: reconcile.Facts{Change: reconcile.Change{Found: true, Attrs: c.attrs}, Examined: true}})
+		list = append(list, cleared{change: c, facts: &reconcile.Facts{Change: reconcile.Change{Found: true, Attrs: c.attrs}, Examined: true}})
 	}
 	return r.publisher.inOrder(list, time.Now())
 }

@@ -72,6 +72,9 @@ func (pb *publisher) looksUnrelated(c *change, path string, synced *merkle.Entry
 	if synced.Kind != merkle.File || c.attrs.Kind != merkle.File || synced.Size == 0 || synced.Content == c.attrs.Content {
 		return false
 	}
+	if int64(len(c.data)) > synced.Size && merkle.BlocksIn(c.data[:synced.Size]).Root() == synced.Content {
+		return false // it was appended to
+	}
 	var blocks merkle.BlockList
 	if c.data == nil || synced.Size > merkle.MinBlock {
 		if blocks = pb.catalog.BlocksOf(path, synced.Content); moves.KeepsHalfOfBlocks(blocks, c.blocks) {
@@ -88,10 +91,8 @@ func (pb *publisher) looksUnrelated(c *change, path string, synced *merkle.Entry
 	switch {
 	case moves.MayReplaceValue(synced.Size, c.data):
 		return false
-	case c.attrs.Size <= synced.Size:
+	case c.attrs.Size <= synced.Size, c.data != nil:
 		return true
-	case c.data != nil: // it may have been appended to
-		return merkle.BlocksIn(c.data[:synced.Size]).Root() != synced.Content
 	}
 	return !pb.editors.BeginsWith(c.path, blocks)
 }

@@ -44,7 +44,7 @@ func (sc *scanner) foundIgnored(path string, info safefs.Info, trigger changeche
 // hidesIgnoredDir reports, also to the user, whether a file has the name of a synced directory that is ignored here.
 // The file cannot be sent: a directory wins a conflict, and this node would not apply that.
 func (sc *scanner) hidesIgnoredDir(path string, info safefs.Info) bool {
-	if info.Kind == safefs.Dir || !sc.tree.Get(path).IsDir() || !sc.ignores(path, true) {
+	if info.Kind == safefs.Dir || sc.tree.Kind(path) != merkle.Dir || !sc.ignores(path, true) {
 		return false
 	}
 	sc.problem(path, "other machines have a directory of this name, which is ignored here", "rename this file")

@@ -39,6 +39,9 @@ func (sc *scanner) joinLinks() {
 		}
 		names[inode] = append(names[inode], siblings...)
 	}
+	if len(found) == 0 {
+		return
+	}
 	if unknown {
 		for path, rec := range sc.catalog.RecordsWhere(func(rec *catalog.Record) bool { return found[rec.Inode] != nil && rec.Kind == merkle.File }) {
 			names[rec.Inode] = append(names[rec.Inode], path)
