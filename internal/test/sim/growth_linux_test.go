@@ -35,7 +35,7 @@ const growthSeeds = 6
 // countingVariable is set for the process that has the loop counters.
 const countingVariable = "RESONATE_SIM_COUNTING"
 
-// TestWorkGrowsLinearly plays the scenes of catching up at two sizes, in a build that counts each loop's iterations.
+// TestWorkGrowsLinearly plays scenes at two sizes, in a build that counts each loop's iterations.
 func TestWorkGrowsLinearly(t *testing.T) {
 	level.E2E(t)
 	if os.Getenv(countingVariable) == "" {
@@ -56,8 +56,11 @@ func TestWorkGrowsLinearly(t *testing.T) {
 func excessiveGrowth(t *testing.T, seed uint64) map[string]string {
 	found, exempt := make(map[string]string), readExemptions(t)
 	few, many := *simFiles, *simFiles*growthFactor
-	small, large := workOfScenes(t, seed, few), workOfScenes(t, seed, many)
-	for i, scene := range growthScenes {
+	work := func(files int) [][]workCount {
+		return append(workOfScenes(t, catchUpScenes, seed, files), workOfScenes(t, everydayScenes, seed, files)...)
+	}
+	small, large := work(few), work(many)
+	for i, scene := range slices.Concat(catchUpScenes, everydayScenes) {
 		for k, after := range large[i] {
 			before, name := small[i][k], scene.name+": "+after.what
 			figures := fmt.Sprintf("%d with %d files, %d with %d", before.n, few, after.n, many)
@@ -106,12 +109,14 @@ func rerunWithCounters(t *testing.T) {
 	}
 }
 
-// growthScenes are played in a row on one cluster. The daemons in stopped do not run during the change. To stop both
-// stands for a pass.
-var growthScenes = []struct {
+// A growthScene is a change on node A. The daemons in stopped do not run meanwhile. To stop both stands for a pass.
+type growthScene struct {
 	name, stopped string
 	change        func(*growthTree)
-}{
+}
+
+// catchUpScenes are played in a row on one cluster.
+var catchUpScenes = []growthScene{
 	{"first pass", "AB", (*growthTree).create},
 	{"pass, no change", "AB", func(*growthTree) {}},
 	{"pass, a third edited", "AB", (*growthTree).editThird},
@@ -132,11 +137,11 @@ type workCount struct {
 }
 
 // workOfScenes returns the counts of each scene.
-func workOfScenes(t *testing.T, seed uint64, files int) (work [][]workCount) {
+func workOfScenes(t *testing.T, scenes []growthScene, seed uint64, files int) (work [][]workCount) {
 	report(t, simulate(t, seed, false, func(c *cluster) {
 		c.play("cluster locks", "node A", "node B", "agree")
 		tree := &growthTree{node: c.nodes[0], top: "tree", files: files}
-		for _, scene := range growthScenes {
+		for _, scene := range scenes {
 			for _, name := range scene.stopped {
 				n := c.node(string(name))
 				n.off = true
@@ -198,6 +203,7 @@ func (c *cluster) workSoFar() []workCount {
 		{"messages", messages, 1},
 		{"bytes sent", sent, 100},
 		{"bytes allocated", int(memory.TotalAlloc), 10_000},
+		{"allocations", int(memory.Mallocs), 100},
 	})
 }
 
