@@ -75,7 +75,8 @@ func commits(withLog bool) busyWriter {
 	}
 }
 
-// TestBusyDay has a file written five times a second, after a photo was deleted. -sim-day=24h plays the whole day.
+// TestBusyDay has a file written five times a second, after a photo was deleted. A whole day would take hours here, so
+// the test of the same name in package history plays that, and this one shows that its figures are true.
 func TestBusyDay(t *testing.T) {
 	level.E2E(t)
 	for name, writer := range map[string]busyWriter{
@@ -98,15 +99,16 @@ func (c *cluster) playBusyDay(name string, writer busyWriter) (figures string) {
 	c.play("sleep 30s")
 	c.must(os.Remove(a.dir + "/photo"))
 	var peak int64
+	archived := make(map[string]bool) // no version is thinned before the next sample
 	for i, end := 0, time.Now().Add(*simDay); time.Now().Before(end); i++ {
 		c.must(change(i))
 		if time.Sleep(200 * time.Millisecond); i%16 == 0 {
-			peak = max(peak, historyBytes(b)-int64(len(photo)))
+			peak = max(peak, historyBytes(b, archived)-int64(len(photo)))
 		}
 	}
 	c.must(change(-1))
 	c.play("sleep 2m")
-	final, grown := a.read(name), historyBytes(b)-int64(len(photo))
+	final, grown := a.read(name), historyBytes(b, archived)-int64(len(photo))
 	if b.read(name) != final || grown > 100*int64(len(final)) {
 		c.fail("wrong", "the history has grown by %d bytes for a file of %d, of which B has %d", grown, len(final), len(b.read(name)))
 	}
@@ -128,17 +130,20 @@ func (c *cluster) playBusyDay(name string, writer busyWriter) (figures string) {
 			}
 		}
 	})
-	if files := len(list(filepath.Join(b.dir, folder.HistoryDir))); files > 150 || !slices.ContainsFunc(kept, func(k control.HistoryVersion) bool { return k.MTime.Sub(c.begun) < 20*time.Second }) {
+	files := len(list(filepath.Join(b.dir, folder.HistoryDir)))
+	if files > 150 || !slices.ContainsFunc(kept, func(k control.HistoryVersion) bool { return k.MTime.Sub(c.begun) < 20*time.Second }) {
 		c.fail("wrong", "%d versions are kept; want few, with the one from before the first change", files)
 	}
 	size := float64(cmp.Or(len(final), 1))
-	return fmt.Sprintf("%d KiB at the end; the history has %d versions of it, and has grown by %d KiB: %.1f times as much, and %.1f at its peak",
-		len(final)>>10, len(kept), grown>>10, float64(grown)/size, float64(peak)/size)
+	return fmt.Sprintf("%d KiB at the end; the history has %d of %d versions, and has grown by %d KiB: %.1f times as much, and %.1f at its peak",
+		len(final)>>10, files-1, len(archived)-1, grown>>10, float64(grown)/size, float64(peak)/size)
 }
 
-func historyBytes(n *node) (bytes int64) {
+// historyBytes returns the size of a history, and adds the names of its versions to seen.
+func historyBytes(n *node, seen map[string]bool) (bytes int64) {
 	entries, _ := os.ReadDir(filepath.Join(n.dir, folder.HistoryDir))
 	for _, e := range entries {
+		seen[strings.TrimRight(e.Name(), "DZ")] = true
 		if info, err := e.Info(); err == nil { // else it was just thinned
 			bytes += info.Size()
 		}
