@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"sync"
-	"syscall"
 	"time"
 
 	"resonate/internal/engine/lock/fileapi"
@@ -137,7 +136,8 @@ func (d *device) prepareSwap(c *content, oldFile string, old safefs.Info) error 
 	e := &merkle.Entry{Kind: merkle.File, Size: info.Size, MTime: info.MTime}
 	fileapi.Inherit(&e.Attributes, merkle.Attributes{Mode: old.Mode, Owner: had.Name, Xattrs: had.Xattrs})
 	_ = root.Chmod("upload.open", c.file, folder.Unlocked) // an earlier try may have set a mode that forbids opening
-	f, err := d.reopen(c.file)
+	// If the upload is in the folder already, the scan may hold a lease on it for an instant.
+	f, err := safefs.PastLease(func() (*os.File, error) { return root.Reopen("upload.open", c.file) })
 	if err != nil {
 		return err
 	}
@@ -146,17 +146,6 @@ func (d *device) prepareSwap(c *content, oldFile string, old safefs.Info) error 
 	}
 	_, err = d.Folder.SetMetadata(f, e)
 	return errors.Join(err, f.Close())
-}
-
-// reopen opens an upload for writing. If that is in the folder already, the scan may hold a lease on it for an instant.
-func (d *device) reopen(file string) (*os.File, error) {
-	const leaseWait = 5 * time.Second
-	for begun := time.Now(); ; time.Sleep(time.Millisecond) {
-		f, err := d.Folder.Root.Reopen("upload.open", file)
-		if !errors.Is(err, syscall.EAGAIN) || time.Since(begun) > leaseWait {
-			return f, err
-		}
-	}
 }
 
 // placeUpload is place for a complete upload. If that cannot be placed, it goes to the history of the path. When the

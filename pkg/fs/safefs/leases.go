@@ -3,11 +3,25 @@ package safefs
 import (
 	"errors"
 	"os"
+	"syscall"
+	"time"
 )
 
 // ErrInUse means that some process has the file open or mapped. On Windows any operation may fail so, after
 // trying for two seconds.
 var ErrInUse = errors.New("a program has it open")
+
+// leaseWait is how long to wait for another process's lease on a file. BusyWriting also holds one for an instant.
+const leaseWait = 5 * time.Second
+
+// PastLease repeats an open that does not block while a lease refuses it, for leaseWait at most.
+func PastLease[File any](open func() (File, error)) (File, error) {
+	for begun := time.Now(); ; time.Sleep(time.Millisecond) {
+		if f, err := open(); !errors.Is(err, syscall.EAGAIN) || time.Since(begun) > leaseWait {
+			return f, err
+		}
+	}
+}
 
 // A Leased is a regular file, open for reading and writing under a write lease (F_SETLEASE of fcntl(2)). Nobody else
 // has it open or mapped, and any other open blocks until it is closed. The kernel then sends SIGIO, which a Go program

@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -89,23 +88,18 @@ func (f Ref) OpenUnnamed(perm uint32) (Ref, error) {
 	return openPastLease(int(f), ".", unix.O_TMPFILE|unix.O_RDWR, perm)
 }
 
-// leaseWait is how long to wait for another process's lease on a file. BusyWriting also holds one for an instant.
-const leaseWait = 5 * time.Second
-
 // openPastLease opens a name, waiting up to leaseWait for another process's lease. It never blocks on a pipe.
 func openPastLease(dir int, name string, flags int, perm uint32) (Ref, error) {
 	if flags&unix.O_PATH == 0 { // some kernels reject O_PATH with these flags
 		flags |= unix.O_NOCTTY | unix.O_NONBLOCK
 	}
-	for begun := time.Now(); ; time.Sleep(time.Millisecond) {
-		fd, err := retryEINTRInt(func() (int, error) { return unix.Openat(dir, name, flags|unix.O_CLOEXEC, perm) })
-		if err == nil {
-			return Ref(fd), nil
-		}
-		if err != unix.EAGAIN || time.Since(begun) > leaseWait {
-			return NoRef, err
-		}
+	fd, err := PastLease(func() (int, error) {
+		return retryEINTRInt(func() (int, error) { return unix.Openat(dir, name, flags|unix.O_CLOEXEC, perm) })
+	})
+	if err != nil {
+		return NoRef, err
 	}
+	return Ref(fd), nil
 }
 
 func isName(name string) bool {
