@@ -3,7 +3,7 @@ import { useState } from './vendor/hooks.mjs'
 import { post } from './api.js'
 import { html, open, useLoad, Button, Field, Form, Note, Path, Pending } from './parts.js'
 import { may } from './state.js'
-import { count, sentence, visible } from './words.js'
+import { count, fromEarlier, sentence, visible } from './words.js'
 
 // Unasked says which machines have not listed their history. Each text begins with a name.
 export const Unasked = ({ list }) => list?.length > 0 &&
@@ -35,13 +35,13 @@ function Previewed({ folder, title, call, fields, close, children }) {
   const act = async () => {
     if (!amount) return
     const left = plan.missing.count + plan.moved.count
-    await post(folder, call, fields).catch(e => {
+    const done = await post(folder, call, fields).catch(e => {
       if (e.restore?.restored === filesOf(plan) && e.restore.missing.length === left) return // as the preview has said
       setTries(tries + 1)
       throw e
     })
     close(true)
-    return `Restored ${amount}.${left ? ` ${count(left, 'other was', 'others were')} left out.` : ''}`
+    return `Restored ${amount}.${left ? ` ${count(left, 'other was', 'others were')} left out.` : ''}${fromEarlier(done)}`
   }
   return html`<${Form} title=${title} submit=${amount && 'Restore ' + amount} act=${act} close=${close}>${children}
     ${fields && html`<div id="plan" class="stack" aria-live="polite">${plan ? html`<${Plan} of=${plan} />` : html`<${Pending} of=${{ error: loaded.error }} />`}</div>`}<//>`

@@ -2,12 +2,12 @@
 import { useEffect, useMemo, useState } from './vendor/hooks.mjs'
 import { download, getBytes, post, Name } from './api.js'
 import { html, useLoad, Button, Form, Note, Path, Pending } from './parts.js'
-import { sentence, size, visible, when } from './words.js'
+import { fromEarlier, sentence, size, visible, when } from './words.js'
 
 // restore restores a path to a time, or else undoes its last change. It returns the notice to show.
 export async function restore(folder, path, at) {
   const done = await post(folder, 'v1/history/restore', { path, at })
-  return `Restored ${visible(path.text) || folder.name}. ${sentence(done.note)}`
+  return `Restored ${visible(path.text) || folder.name}.${fromEarlier(done)} ${sentence(done.note)}`
 }
 
 // Download is a button for a file or a version. With what, it has only its icon.
