@@ -41,16 +41,7 @@ func newExcerpt(search *audit.Search, wanted pathSet) (*excerpt, error) {
 	return e, err
 }
 
-// timelines returns a past in which the timelines of the wanted paths are right.
-func (e *excerpt) timelines() (*replayedLog, error) {
-	for {
-		if p, err := e.replay(); err != nil || !e.grown {
-			return p, err
-		}
-	}
-}
-
-// renames is timelines, also for the other names that the wanted files have had.
+// renames is readPast, also for the other names that the wanted files have had.
 func (e *excerpt) renames() (*renames, error) {
 	for {
 		p, err := e.replay()
@@ -166,8 +157,9 @@ func openExcerpt(h Host, wanted pathSet) (*excerpt, error) {
 // readPast returns a past in which the timelines of some paths are right.
 func readPast(h Host, wanted pathSet) (*replayedLog, error) {
 	e, err := openExcerpt(h, wanted)
-	if err != nil {
-		return nil, err
+	var p *replayedLog
+	for err == nil && (p == nil || e.grown) {
+		p, err = e.replay()
 	}
-	return e.timelines()
+	return p, err
 }

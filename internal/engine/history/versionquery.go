@@ -31,7 +31,7 @@ type versionQuery struct {
 func (r *Restorer) newSurvey(ctx context.Context, top string, peers []Peer) *versionQuery {
 	s := &versionQuery{top: top, only: pathSetOf(top), peers: peers, ignored: r.Folder.Rules.Ignored}
 	if i := slices.IndexFunc(peers, func(p Peer) bool { return p.Store != nil }); i >= 0 {
-		s.noteUnasked(s.store.open(ctx, peers[i], s.ignored))
+		s.unasked = withNote(nil, s.store.open(ctx, peers[i], s.ignored))
 		s.peers = slices.Concat(peers[:i], peers[i+1:])
 	}
 	return s
@@ -192,9 +192,10 @@ func (s *versionQuery) askPeers(ctx context.Context, l listing) (versions []vers
 		} else if a.client != nil {
 			s.clients = append(s.clients, a.client)
 		}
-		s.noteUnasked(a.incomplete)
+		s.unasked = withNote(s.unasked, a.incomplete)
 		if a.client != nil && a.client.hasOlder {
-			s.noteOlder(a.client.peer)
+			const hint = " keeps versions from before this machine joined, which can be restored only there"
+			s.older = withNote(s.older, a.client.peer.Name+hint)
 		}
 		versions, cut = append(versions, a.versions...), later(cut, a.cut)
 	}
@@ -202,17 +203,12 @@ func (s *versionQuery) askPeers(ctx context.Context, l listing) (versions []vers
 	return slices.DeleteFunc(versions, func(v version) bool { return s.ignored(v.Path, v.kind == merkle.Dir) }), cut
 }
 
-func (s *versionQuery) noteUnasked(why string) {
-	if why != "" && !slices.Contains(s.unasked, why) {
-		s.unasked = append(s.unasked, why)
+// withNote adds a note to others, unless it is empty or among them.
+func withNote(notes []string, note string) []string {
+	if note == "" || slices.Contains(notes, note) {
+		return notes
 	}
-}
-
-func (s *versionQuery) noteOlder(peer Peer) {
-	hint := peer.Name + " keeps versions from before this machine joined, which can be restored only there"
-	if !slices.Contains(s.older, hint) {
-		s.older = append(s.older, hint)
-	}
+	return append(notes, note)
 }
 
 // gaps returns control.AllHistory.Unasked.

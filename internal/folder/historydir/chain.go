@@ -1,6 +1,7 @@
 package historydir
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,7 +9,6 @@ import (
 	"os"
 	"path"
 	"slices"
-	"strings"
 
 	"resonate/internal/folder"
 	"resonate/internal/folder/historyname"
@@ -19,44 +19,31 @@ import (
 // A chain reads the blocks of a version in the history: from its own file, and if that is a difference, from the newer
 // versions up to the first whole one. A read may fail unless the caller holds History.thinning.
 type chain struct {
+	blockIndex // its offsets are in the files that where has
+
 	h     *History
-	list  merkle.BlockList
-	where map[merkle.Hash]blockLocation
+	where map[merkle.Hash]string
 	buf   []byte
 
 	file *os.File // the file that was read last
 	name string   // its name
 }
 
-type blockLocation struct {
-	file string
-	at   int64
-}
-
 // versions returns all files in the history that are versions of the same path as file, oldest first.
 func (h *History) versions(file string) ([]string, error) {
 	base := baseOf(file)
-	files, err := h.versionsIn(path.Dir(file), base)
+	files, err := h.versionsIn(path.Dir(file), wantedNames{base: base})
 	return files[base], err
 }
 
-// versionsIn returns the files in a mirror whose names begin with prefix, by baseOf, oldest first. If a crash has left
-// a version twice, it returns only the whole one.
-func (h *History) versionsIn(mirror, prefix string) (map[string][]string, error) {
-	entries, err := h.root.ReadDir(mirror)
+// versionsIn returns the regular files among namesIn for a mirror, by baseOf.
+func (h *History) versionsIn(mirror string, wanted wantedNames) (map[string][]string, error) {
+	names, _, err := h.namesIn(&keptDir{file: mirror}, wanted)
 	files := make(map[string][]string)
-	for _, e := range entries {
-		if !strings.HasPrefix(e.Name, prefix) {
-			continue
+	for _, n := range names {
+		if n.kind == safefs.File {
+			files[n.base()] = append(files[n.base()], n.file())
 		}
-		if base, _, ok := historyname.Parse(e.Name); ok && h.root.KindAt(mirror+"/"+e.Name, e) == safefs.File {
-			files[base] = append(files[base], mirror+"/"+e.Name)
-		}
-	}
-	for base, all := range files {
-		slices.SortFunc(all, func(a, b string) int { return strings.Compare(b, a) }) // names sort by time, and Z after D
-		files[base] = slices.CompactFunc(all, func(a, b string) bool { return a[:len(a)-1] == b[:len(b)-1] })
-		slices.Reverse(files[base])
 	}
 	return files, err
 }
@@ -88,7 +75,8 @@ func (h *History) indexOf(ctx context.Context, file string) (blockIndex, error) 
 // openChain locates the needed blocks of the version files[0], whose index is x. The other files are the newer
 // versions. If needed is nil, it locates all blocks.
 func (h *History) openChain(ctx context.Context, files []string, x blockIndex, needed []bool) (*chain, error) {
-	c := &chain{h: h, list: x.list, where: make(map[merkle.Hash]blockLocation), buf: make([]byte, merkle.MaxBlock)}
+	c := &chain{h: h, list: x.list, buf: make([]byte, merkle.MaxBlock)}
+	c.where, c.at = make(map[merkle.Hash]string), make(map[merkle.Hash]int64)
 	missing := make(map[merkle.Hash]bool)
 	for i, b := range x.list {
 		if !folder.IsHole(b) && (needed == nil || needed[i]) {
@@ -104,7 +92,7 @@ func (h *History) openChain(ctx context.Context, files []string, x blockIndex, n
 		}
 		for hash, at := range x.at {
 			if missing[hash] {
-				c.where[hash] = blockLocation{file, at}
+				c.where[hash], c.at[hash] = file, at
 				delete(missing, hash)
 			}
 		}
@@ -119,25 +107,17 @@ var errNoBase = errors.New("it is stored as a difference from a newer version, w
 
 // read returns a verified block. It is valid until the next call.
 func (c *chain) read(b merkle.Block) (data []byte, err error) {
-	data, p := c.buf[:b.Size], c.where[b.Hash]
-	if folder.IsHole(b) {
-		clear(data)
-		return data, nil
-	}
-	if p.file != c.name {
+	if name, held := c.where[b.Hash]; held && name != c.name {
 		c.close()
-		if c.file, err = c.h.root.OpenFile(p.file); err != nil {
+		if c.file, err = c.h.root.OpenFile(name); err != nil {
 			return nil, err
 		}
-		c.name = p.file
+		c.name = name
 	}
-	if _, err := c.file.ReadAt(data, p.at); err != nil {
-		return nil, fmt.Errorf("read %s: %w", p.file, err)
+	if held, err := c.readHeld(c.file, b, c.buf[:b.Size]); err != nil || !held {
+		return nil, fmt.Errorf("read %s: %w", c.name, cmp.Or(err, errNoBase))
 	}
-	if merkle.HashBlock(data) != b.Hash {
-		return nil, fmt.Errorf("%s: %w", p.file, errBadDifference)
-	}
-	return data, nil
+	return c.buf[:b.Size], nil
 }
 
 func (c *chain) close() {

@@ -5,8 +5,8 @@
 // Each of these rules has one place:
 //
 //   - How versions are named: package historyname.
-//   - Which versions of a busy file are thinned: thin.go. Which are dropped first at a limit: droprule.go. How much
-//     space they take: walk.go. Which parts of the history need to be read: totals.go.
+//   - Which versions of a busy file are thinned: thin.go. Which are dropped first at a limit: droprule.go.
+//   - How versions are found, and how much space they take: walk.go. Which parts need to be read: totals.go.
 //   - When a version becomes a difference: reversedelta.go. How an edit of a large file reuses the last version:
 //     patch.go.
 package historydir

@@ -24,12 +24,14 @@ func (h *History) LastKept(ctx context.Context, top string, most int, absent boo
 		return nil, cut, err
 	}
 	last := lastPaths{h: h, most: most, absent: absent, newest: make(map[string]time.Time)}
-	err = keptWalk{History: h}.keptAtOrAbove([]string{top}, func(file, above, _ string, at time.Time) error {
-		if h.exists(h.inTree(file, top[len(above):], at)) {
-			last.add(top, at)
-		}
-		return nil
-	})
+	if top != "" {
+		err = h.yield(walker{skips: func(file, p string, at time.Time) bool {
+			if p == top && !at.IsZero() && h.exists(file) {
+				last.add(top, at)
+			}
+			return p == top
+		}}, []string{top}, nil)
+	}
 	below := folder.Below(top)
 	mirrors := h.Totals.mirrors(func(m *mirrorTotals) bool { return m.entries > 0 && below(historyname.Mirrored(m.dir)) })
 	slices.SortStableFunc(mirrors, func(a, b mirrorTotals) int { return cmp.Compare(b.newest, a.newest) })

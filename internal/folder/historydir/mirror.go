@@ -30,8 +30,13 @@ type mirrorTotals struct {
 func readMirror(ctx context.Context, h *History, dir string) (m mirrorTotals, subs []string, err error) {
 	m.dir = dir
 	m.stat(h)
-	w := spaceWalk{h: h, visit: m.count, mirror: func(name string) { subs = append(subs, name) }}
-	err = w.walkMirror(ctx, dir)
+	w := walker{h: h, visit: m.count, skips: func(file, _ string, at time.Time) bool {
+		if at.IsZero() {
+			subs = append(subs, path.Base(file))
+		}
+		return at.IsZero()
+	}}
+	err = w.walkMirror(ctx, dir, Space{})
 	m.newestRead = m.newest
 	slices.Sort(subs)
 	return m, subs, err
@@ -41,18 +46,16 @@ func readMirror(ctx context.Context, h *History, dir string) (m mirrorTotals, su
 func (m *mirrorTotals) countAdded(ctx context.Context, h *History, added []string) error {
 	m.stat(h)
 	m.linked = slices.Clip(m.linked)
-	w, dirs := spaceWalk{h: h, visit: m.count}, []keptDir{{file: path.Join(folder.HistoryDir, m.dir)}}
+	var names []keptName
+	dir := &keptDir{file: path.Join(folder.HistoryDir, m.dir), users: int64(len(added))}
 	slices.Sort(added)
 	for _, name := range slices.Compact(added) {
-		base, at, isVersion := historyname.Parse(name)
-		if !isVersion || at.UnixMicro() <= m.newestRead {
-			continue
-		}
-		if err := w.walkName(ctx, historyname.Mirrored(m.dir), dirs, []shared{{users: 1}}, []keptName{{name: name, length: int32(len(base))}}); err != nil {
-			return err
+		if base, at, isVersion := historyname.Parse(name); isVersion && at.UnixMicro() > m.newestRead {
+			names = append(names, keptName{dir: dir, name: name, length: int32(len(base))})
 		}
 	}
-	return nil
+	w := walker{h: h, visit: m.count}
+	return w.walk(ctx, historyname.Mirrored(m.dir), names)
 }
 
 func (m *mirrorTotals) stat(h *History) {
@@ -60,7 +63,7 @@ func (m *mirrorTotals) stat(h *History) {
 	m.mtime, m.ctime, m.own = info.MTime, info.CTime, own
 }
 
-func (m *mirrorTotals) count(versions []stored) {
+func (m *mirrorTotals) count(versions []stored) error {
 	for _, v := range versions {
 		at := v.Time.UnixMicro()
 		if m.entries++; m.entries == 1 {
@@ -74,13 +77,7 @@ func (m *mirrorTotals) count(versions []stored) {
 			m.versions++
 		}
 	}
-}
-
-// replace takes over totals that were counted later.
-func (m *mirrorTotals) replace(with mirrorTotals) {
-	m.mtime, m.ctime, m.own = with.mtime, with.ctime, with.own
-	m.space, m.linked, m.versions, m.entries = with.space, with.linked, with.versions, with.entries
-	m.oldest, m.newest, m.newestRead = with.oldest, with.newest, with.newestRead
+	return nil
 }
 
 func (m *mirrorTotals) hasOlder(than time.Time) bool {

@@ -32,10 +32,15 @@ func (h *History) CopyKept(ctx context.Context, k control.HistoryVersion, temp s
 // it was listed.
 func (h *History) openKept(k *control.HistoryVersion) (*os.File, error) {
 	f, err := h.root.OpenFile(k.File)
-	if err != nil && isDifference(differencePath(k.File)) {
-		f, k.File, err = h.openVersion(k.File)
+	if err == nil || !isDifference(differencePath(k.File)) {
+		return f, err
 	}
-	return f, err
+	_ = h.lock() // it waits for running patches; on error, the difference still exists
+	defer h.thinning.Unlock()
+	if k.File = wholePath(k.File); !h.exists(k.File) {
+		k.File = differencePath(k.File)
+	}
+	return h.root.OpenFile(k.File)
 }
 
 // KeptAttributes returns the attributes of a file, link or directory in the history, without the hash of its content.
@@ -84,16 +89,4 @@ func (h *History) ReadKept(ctx context.Context, k control.HistoryVersion, begin 
 		return err
 	}
 	return c.writeTo(w)
-}
-
-// openVersion waits for running patches, and then opens a version's whole file, or else its difference.
-func (h *History) openVersion(kept string) (f *os.File, file string, err error) {
-	_ = h.lock() // on error, its difference still exists
-	defer h.thinning.Unlock()
-	file = wholePath(kept)
-	if f, err = h.root.OpenFile(file); folder.Absent(err) {
-		file = differencePath(kept)
-		f, err = h.root.OpenFile(file)
-	}
-	return f, file, err
 }

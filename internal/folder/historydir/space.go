@@ -42,19 +42,6 @@ func (h *History) spaceOf(file string) (info safefs.Info, space Space) {
 	return info, space
 }
 
-// A shared is the space of a directory, which is divided among the names in it.
-type shared struct {
-	left  Space // not given out yet
-	users int64 // that have not got their share yet
-}
-
-// take returns the share of one user. The shares add up to the whole.
-func (s *shared) take() Space {
-	share := s.left.part(s.users)
-	s.left, s.users = s.left.minus(share), s.users-1
-	return share
-}
-
 // A linkedFile is a file with several names. Its space counts once.
 type linkedFile struct {
 	inode uint64

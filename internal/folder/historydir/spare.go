@@ -93,7 +93,7 @@ func (h *History) findSpare(ctx context.Context, p string, size int64) (*spare, 
 			files, err = h.versions(keptPath(p, time.Now(), historyname.Short))
 		}
 		if len(files) == 0 {
-			return nil, errors.Join(errNoSpare, folder.IgnoreMissing(err))
+			return nil, errors.Join(errNoSpare, err)
 		}
 		s = &spare{path: p, file: files[len(files)-1]}
 		if s.info, err = h.root.Lstat(s.file); err != nil {

@@ -233,9 +233,9 @@ func (h *History) Thin(ctx context.Context, now time.Time) (next time.Time, fail
 		var err error
 		if path.Dir(last) != dir {
 			dir = path.Dir(last)
-			files, err = h.versionsIn(dir, "")
+			files, err = h.versionsIn(dir, nil)
 		}
-		failed = errors.Join(failed, ignoreNotKept(err), ignoreNotKept(h.thinPath(ctx, files[baseOf(last)], work[last], now)))
+		failed = errors.Join(failed, err, ignoreNotKept(h.thinPath(ctx, files[baseOf(last)], work[last], now)))
 	}
 	return next, failed
 }

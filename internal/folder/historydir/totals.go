@@ -260,7 +260,7 @@ func (t *Totals) count(ctx context.Context, m *mirror) (more []*mirror, err erro
 		}
 		return nil, err
 	}
-	m.replace(totals)
+	m.mirrorTotals = totals
 	t.sum, t.unsaved = nil, true
 	if stale {
 		more = t.setSubs(m, subs)

@@ -71,7 +71,7 @@ func (t *Totals) load() {
 			}
 		}
 		saved.newestRead = saved.newest
-		m.replace(saved)
+		m.mirrorTotals = saved
 		byDir[saved.dir] = m
 	}
 	t.sum = nil

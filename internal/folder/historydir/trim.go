@@ -137,16 +137,17 @@ func (t trimming) expire(ctx context.Context, before time.Time) (failed error) {
 	if _, err := t.h.Totals.check(ctx); err != nil {
 		return err
 	}
-	w := spaceWalk{h: t.h, before: before, visit: func(versions []stored) {
+	w := walker{h: t.h, skips: func(_, _ string, at time.Time) bool { return at.IsZero() || !at.Before(before) }}
+	w.visit = func(versions []stored) error {
 		slices.SortStableFunc(versions, storedByTime)
 		_, err := t.drop(ctx, versions)
 		failed = cmp.Or(failed, err)
-	}}
+		return nil
+	}
 	for _, m := range t.h.Totals.mirrors(func(m *mirrorTotals) bool { return m.hasOlder(before) }) {
 		t.h.Totals.forget(m.dir) // also if they are gone already
-		if err := w.walkMirror(ctx, m.dir); err != nil {
-			failed = cmp.Or(failed, err)
-		}
+		err := w.walkMirror(ctx, m.dir, Space{})
+		failed = cmp.Or(failed, err)
 	}
 	return failed
 }
@@ -178,7 +179,7 @@ func (t trimming) walk(ctx context.Context, visit func([]stored)) error {
 		return err
 	}
 	names := t.h.Totals.linkedNames()
-	w := spaceWalk{h: t.h, visit: func(versions []stored) {
+	w := walker{h: t.h, visit: func(versions []stored) error {
 		for i, v := range versions {
 			if v.link != nil {
 				here := max(names[v.link.inode], 1)
@@ -186,8 +187,10 @@ func (t trimming) walk(ctx context.Context, visit func([]stored)) error {
 			}
 		}
 		visit(versions)
+		return nil
 	}}
-	return w.walkAll(ctx)
+	_, space := t.h.spaceOf(folder.HistoryDir)
+	return w.walkMirror(ctx, "", space)
 }
 
 // bytesOf returns how much the versions take for which counts is true.

@@ -1,6 +1,7 @@
 package historydir
 
 import (
+	"cmp"
 	"context"
 	"path"
 	"slices"
@@ -20,151 +21,212 @@ import (
 type keptDir struct {
 	file  string
 	at    time.Time // when it was archived; zero for a mirror
-	space Space     // its own, and its share of the directories above it
+	space Space     // its own, and its share of the directories above it, as far as it is not given out yet
+	users int64     // the names in it that have not got their share yet
 }
 
-func (d keptDir) isMirror() bool { return d.at.IsZero() }
+func (d *keptDir) isMirror() bool { return d.at.IsZero() }
 
-// A keptName is a name in a keptDir.
+// share returns the part of its space that counts for one name in it. The shares add up to the whole.
+func (d *keptDir) share() Space {
+	share := d.space.part(d.users)
+	d.space, d.users = d.space.minus(share), d.users-1
+	return share
+}
+
+// A keptName is a version or a mirror in a keptDir.
 type keptName struct {
+	dir    *keptDir
 	name   string
-	length int32 // of the name without its time or mark
-	dir    int32 // the index of its directory
+	length int32       // of the name without its time or mark
+	kind   safefs.Kind // 0: it was not listed, and may not exist
 }
 
 func (n keptName) base() string { return n.name[:n.length] }
+func (n keptName) file() string { return n.dir.file + "/" + n.name }
 
-// A spaceWalk visits the versions in the history with the space that they take, one path at a time. Its memory is that
-// of the names in one directory, and in those above it.
-type spaceWalk struct {
-	h *History
-	// visit gets all versions of a path. The space of a directory is divided among all that is in it, so the sum is
-	// what du shows. A file with several names has its whole space under each.
-	visit func([]stored)
-	// mirror, if set, is called with the name of each mirror in place of a descent into it.
-	mirror func(name string)
-	// before, if set, leaves out what was archived at that time or later.
-	before time.Time
+// wantedNames has some names of a directory in the folder, by each form that they can have in the history.
+type wantedNames map[string]string
+
+// namesIn returns the names in d, with those of one path next to each other, the oldest first. If a crash has left a
+// version twice, it returns only the whole one. If wanted is not nil, it returns only those, and reads no more than the
+// times of a mirror's versions.
+func (h *History) namesIn(d *keptDir, wanted wantedNames) (names []keptName, isEmpty bool, err error) {
+	var entries []safefs.Entry
+	if wanted == nil || d.isMirror() {
+		if entries, err = h.root.ReadDir(d.file); err != nil {
+			return nil, false, ignoreNotKept(err)
+		}
+	}
+	ending := historyname.Ending(d.at)
+	add := func(name, base string, kind safefs.Kind) {
+		names = append(names, keptName{d, name, int32(len(base)), kind})
+	}
+	for form, name := range wanted {
+		if !d.isMirror() {
+			add(form, form, 0) // it may not be renamed yet
+			if safefs.Valid(d.file+"/"+form+ending) == nil {
+				add(form+ending, form, 0)
+			}
+		} else if form == name {
+			add(historyname.Mirror(name), name, 0)
+		}
+	}
+	for _, e := range entries {
+		if wanted != nil && wanted[e.Name[:max(strings.LastIndex(e.Name, historyname.Mark), 0)]] == "" {
+			continue
+		}
+		kind := h.root.KindAt(d.file+"/"+e.Name, e)
+		if !d.isMirror() {
+			if base, isNote := historyname.InTree(e.Name, ending); !isNote {
+				add(e.Name, base, kind)
+			}
+		} else if base, _, isVersion := historyname.Parse(e.Name); isVersion {
+			add(e.Name, base, kind)
+		} else if kind == safefs.Dir && wanted == nil {
+			add(e.Name, historyname.Mirrored(e.Name), kind)
+		}
+	}
+	// The names of one path sort by time, and a difference comes just before its whole version.
+	slices.SortFunc(names, func(a, b keptName) int { return cmp.Or(byBase(b, a), strings.Compare(b.name, a.name)) })
+	if d.isMirror() {
+		names = slices.CompactFunc(names, func(a, b keptName) bool {
+			return a.base() == b.base() && a.name[:len(a.name)-1] == b.name[:len(b.name)-1]
+		})
+	}
+	slices.Reverse(names)
+	d.users = int64(len(names))
+	return names, wanted == nil && len(entries) == 0, nil
 }
 
-// walk visits what dirs keep of the directory dir, and all below it.
-func (w *spaceWalk) walk(ctx context.Context, dir string, dirs []keptDir) error {
-	names, shares, err := w.list(dirs)
+func byBase(a, b keptName) int { return strings.Compare(a.base(), b.base()) }
+
+// A walker visits the versions in the history, one path at a time. It reads the directories themselves, and never
+// relies on the totals. Its memory is that of the names in one directory, and in those above it.
+type walker struct {
+	h *History
+	// visit gets all versions of a path: files, links and empty directories.
+	visit func([]stored) error
+	// stats is set in a walk that lists versions, and gives each difference the size of its version. Without it, the
+	// walk measures their space. That of a directory is divided among all that is in it, so the sum is what du shows.
+	// A file with several names has its whole space under each.
+	stats *safefs.DirCache
+	// only has the wanted names of each directory that is above a wanted path. Of any other, all are wanted.
+	only map[string]wantedNames
+	// skips, if set, reports whether a file is left out, with all below it. The time of a mirror is zero.
+	skips   func(file, p string, at time.Time) bool
+	allDirs bool // visit also gets the other archived directories, including those above a wanted path
+}
+
+// namesAbove returns walker.only for some paths, of which none is below another.
+func namesAbove(paths ...string) map[string]wantedNames {
+	only := make(map[string]wantedNames)
+	for _, p := range paths {
+		for p != "" {
+			dir, name := merkle.SplitPath(p)
+			if only[dir] == nil {
+				only[dir] = make(wantedNames)
+			}
+			for _, form := range append(keptNames(name), name) {
+				only[dir][form] = name
+			}
+			p = dir
+		}
+	}
+	return only
+}
+
+// walkMirror visits all that is in a mirror, and divides some space among it. The top of the history is "".
+func (w *walker) walkMirror(ctx context.Context, mirror string, space Space) error {
+	dir := historyname.Mirrored(mirror)
+	names, _, err := w.h.namesIn(&keptDir{file: path.Join(folder.HistoryDir, mirror), space: space}, w.only[dir])
+	return cmp.Or(err, w.walk(ctx, dir, names))
+}
+
+// walk visits what some names keep of the directory dir, and all below it.
+func (w *walker) walk(ctx context.Context, dir string, names []keptName) (err error) {
+	slices.SortStableFunc(names, byBase)
 	for len(names) > 0 && err == nil {
 		same := 1
 		for same < len(names) && names[same].base() == names[0].base() {
 			same++
 		}
 		if err = ctx.Err(); err == nil {
-			err = w.walkName(ctx, dir, dirs, shares, names[:same])
+			err = w.walkName(ctx, dir, names[:same])
 		}
 		names = names[same:]
 	}
 	return err
 }
 
-// list returns the names in dirs, with those of one path next to each other, and the space to be divided among them.
-func (w *spaceWalk) list(dirs []keptDir) (names []keptName, shares []shared, _ error) {
-	for i, d := range dirs {
-		entries, err := w.h.root.ReadDir(d.file)
-		if folder.IgnoreMissing(err) != nil {
-			return nil, nil, err
-		}
-		before := len(names)
-		names = slices.Grow(names, len(entries))
-		ending := historyname.Ending(d.at)
-		for _, e := range entries {
-			base, isNote := historyname.InTree(e.Name, ending)
-			at, isVersion := d.at, true
-			if d.isMirror() {
-				base, at, isVersion = historyname.Parse(e.Name)
-			}
-			switch {
-			case isNote:
-			case !isVersion && w.h.root.KindAt(d.file+"/"+e.Name, e) == safefs.Dir:
-				names = append(names, keptName{e.Name, int32(len(historyname.Mirrored(e.Name))), int32(i)})
-			case isVersion && (w.before.IsZero() || at.Before(w.before)):
-				names = append(names, keptName{e.Name, int32(len(base)), int32(i)})
-			}
-		}
-		shares = append(shares, shared{left: d.space, users: int64(len(names) - before)})
-	}
-	slices.SortFunc(names, func(a, b keptName) int {
-		if order := strings.Compare(a.base(), b.base()); order != 0 {
-			return order
-		}
-		return strings.Compare(a.name, b.name)
-	})
-	return names, shares, nil
-}
-
 // walkName visits the versions of one name in dir, and then those below it.
-func (w *spaceWalk) walkName(ctx context.Context, dir string, dirs []keptDir, shares []shared, names []keptName) error {
+func (w *walker) walkName(ctx context.Context, dir string, names []keptName) error {
+	base := names[0].base()
+	name := cmp.Or(w.only[dir][base], base)
+	for i := 0; i < len(names) && name == base; i++ { // some may lack the note of a shortened name
+		name = w.h.wholeName(names[i].file(), base)
+	}
+	p := merkle.Join(dir, name)
 	var versions []stored
-	var below []keptDir
-	var p string
+	var below []keptName
 	for _, n := range names {
-		file, at, share := dirs[n.dir].file+"/"+n.name, dirs[n.dir].at, shares[n.dir].take()
-		if p = merkle.Join(dir, w.h.wholeName(file, n.base())); at.IsZero() {
+		file, at, share := n.file(), n.dir.at, n.dir.share()
+		if at.IsZero() {
 			at = KeptTime(n.name)
 		}
-		if at.IsZero() && w.mirror != nil {
-			w.mirror(n.name)
+		if w.skips != nil && w.skips(file, p, at) {
 			continue
 		}
-		v, exists := w.describe(file, p, at)
-		switch v.space = v.space.plus(share); {
-		case !exists:
-		case v.Kind == merkle.Dir.String() && (at.IsZero() || !w.isEmpty(file)):
-			below = append(below, keptDir{file, at, v.space})
-		default:
+		v, err := w.describe(file, p, at)
+		v.space = v.space.plus(share)
+		isVersion := v.File != "" && w.only[p] == nil
+		if v.Kind == merkle.Dir.String() {
+			var inside []keptName
+			inside, isVersion, err = w.h.namesIn(&keptDir{file: file, at: at, space: v.space}, w.only[p])
+			below, isVersion = append(below, inside...), isVersion || w.allDirs
+		}
+		if err != nil {
+			return err
+		}
+		if isVersion && !at.IsZero() {
 			versions = append(versions, v)
 		}
 	}
 	if len(versions) > 0 {
-		w.visit(versions)
-	}
-	if len(below) == 0 {
-		return nil
+		if err := w.visit(versions); err != nil {
+			return err
+		}
 	}
 	return w.walk(ctx, p, below)
 }
 
-func (w *spaceWalk) isEmpty(dir string) bool {
-	entries, err := w.h.root.ReadDir(dir)
-	return err == nil && len(entries) == 0
-}
-
-// describe returns a file in the history, which was displaced from p at a time, with its own space.
-func (w *spaceWalk) describe(file, p string, at time.Time) (v stored, exists bool) {
-	info, space := w.h.spaceOf(file)
+// describe returns a file in the history, which was displaced from p at a time. It is zero if the file is gone.
+func (w *walker) describe(file, p string, at time.Time) (v stored, err error) {
+	var info safefs.Info
+	var space Space
+	if w.stats == nil {
+		info, space = w.h.spaceOf(file)
+	} else {
+		info, err = w.stats.Lstat(file)
+	}
+	if info.Kind == 0 {
+		if twin := differencePath(file); twin != file && isDifference(twin) && ignoreNotKept(err) == nil {
+			return w.describe(twin, p, at) // it may just have become a difference
+		}
+		return v, ignoreNotKept(err)
+	}
 	v = stored{Path: p, Time: at, Kind: folder.KindOf(info.Kind).String(), File: file, space: space}
-	if info.Kind == 0 || info.Kind == safefs.Dir {
-		return v, info.Kind != 0
+	if info.Kind == safefs.Dir {
+		return v, nil
 	}
 	v.Size, v.MTime = info.Size, time.Unix(0, info.MTime)
 	if info.Links > 1 {
 		v.link = &linkedFile{inode: info.Inode, space: space, names: int64(info.Links)}
 	}
-	if info.Kind == safefs.File && isDifference(file) {
-		v.difference = true
-		return v, !w.h.exists(wholePath(file)) // a crash may have left both
+	if v.difference = info.Kind == safefs.File && isDifference(file); v.difference && w.stats != nil {
+		v.Size = w.h.versionSize(file)
 	}
-	return v, true
-}
-
-// walkAll visits the whole history.
-func (w *spaceWalk) walkAll(ctx context.Context) error {
-	_, space := w.h.spaceOf(folder.HistoryDir)
-	return w.walk(ctx, "", []keptDir{{file: folder.HistoryDir, space: space}})
-}
-
-// walkMirror visits the versions in a mirror, without the mirrors in it and without its own space.
-func (w *spaceWalk) walkMirror(ctx context.Context, mirror string) error {
-	if w.mirror == nil {
-		w.mirror = func(string) {}
-	}
-	return w.walk(ctx, historyname.Mirrored(mirror), []keptDir{{file: path.Join(folder.HistoryDir, mirror)}})
+	return v, nil
 }
 
 // mirrorOf returns the mirror that has a file of the history, and the name in it that is or has that file.
