@@ -136,7 +136,7 @@ func (r *busyReceiver) receive(f *busyFile) {
 	}
 	swap := func(temp string, _ index.Disk) error {
 		r.must(r.folder.Root.Exchange("test.swap", temp, f.path))
-		r.history.Continued(f.path, old.Size, old.MTime)
+		r.history.Continued(f.path, old.Size, old.MTime, false)
 		if r.archived++; base != nil {
 			return r.history.KeepSpare(temp, f.path, folder.DiskOf(old), base)
 		}
@@ -221,6 +221,9 @@ func playBusyDay(t *testing.T, program busyProgram) {
 		time.Sleep(writeEvery)
 		if synctest.Wait(); i%16 == 0 {
 			peak = max(peak, r.bytes()-before)
+		}
+		if passed := time.Duration(i+1) * writeEvery; passed%(2*time.Hour) == 0 {
+			t.Logf("after %v: %d KiB", passed, (r.bytes()-before)>>10)
 		}
 	}
 	write(-1)

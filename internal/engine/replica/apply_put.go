@@ -287,7 +287,7 @@ func (ap *applier) keepDisplaced(d placer.Displaced) (info safefs.Info, copied b
 }
 
 // keepSuperseded moves a file that the version by replaces to the history. If it is the synced version and by has seen
-// that, a lazy node keeps it only as part of its cache. If both have one author, it may also be thinned.
+// that, a lazy node keeps it only as part of its cache, and it may be thinned.
 func (ap *applier) keepSuperseded(d placer.Displaced, by *merkle.Entry) {
 	mine := ap.tree.Get(d.Path)
 	seen := ap.at(d.Path).held == nil && mine.Live() && by.Version.Vector.Covers(mine.Version.Vector)
@@ -299,12 +299,12 @@ func (ap *applier) keepSuperseded(d placer.Displaced, by *merkle.Entry) {
 		_, role := appfiles.Of(d.Path, ap.IsDatabase)
 		continues = role == appfiles.Journal
 	}
-	if !seen || !continues || by.Version.Author != mine.Version.Author {
+	if !seen || !continues {
 		ap.keepDisplaced(d)
 		return
 	}
 	ap.readOnly.UndoAt(d.Temp)
-	ap.history.Continued(d.Path, d.Disk.Size, d.Disk.MTime)
+	ap.history.Continued(d.Path, d.Disk.Size, d.Disk.MTime, by.Version.Author != mine.Version.Author)
 	ap.placer.Keep(d)
 }
 

@@ -48,6 +48,13 @@ type run struct {
 	busy bool
 }
 
+// A stream is those versions of a path that their own author has replaced, or those that another machine has. The two
+// are judged apart, so that a person's edit of a program's busy file stays.
+type stream struct {
+	last time.Time
+	runs [len(paces)]*run
+}
+
 // A candidate is a version that may be thinned.
 type candidate struct {
 	file        string
@@ -63,7 +70,8 @@ type candidate struct {
 type series struct {
 	next       candidate // the size and mtime of the version that is about to be kept, if it may be thinned
 	last       candidate
-	runs       [len(paces)]*run
+	own, turns stream
+	isTurn     bool        // next belongs to turns
 	candidates []candidate // the oldest first
 	compactAt  time.Time   // zero: no large version waits to become a difference
 	database   *bool       // of a journal: databases[0] of the next version
@@ -75,16 +83,16 @@ type recent struct {
 	byPath map[string]*series
 }
 
-// Continued announces that the file at p, with a size and an mtime, is about to be kept because its author has changed
-// it again. No other version is ever thinned.
-func (h *History) Continued(p string, size, mtime int64) {
+// Continued announces that the file at p, with a size and an mtime, is about to be kept because a version that has seen
+// it replaces it. isTurn says that the two have different authors. No other version is ever thinned.
+func (h *History) Continued(p string, size, mtime int64, isTurn bool) {
 	h.recent.Lock()
 	defer h.recent.Unlock()
 	if h.recent.byPath[p] == nil && len(h.recent.byPath) < maxSeries {
 		h.recent.byPath[p] = new(series)
 	}
 	if s := h.recent.byPath[p]; s != nil {
-		s.next = candidate{size: size, mtime: mtime}
+		s.next, s.isTurn = candidate{size: size, mtime: mtime}, isTurn
 	}
 }
 
@@ -93,7 +101,7 @@ func (h *History) Interrupted(p string) {
 	h.recent.Lock()
 	defer h.recent.Unlock()
 	if s := h.recent.byPath[p]; s != nil {
-		s.next, s.candidates = candidate{}, s.candidates[:max(len(s.candidates)-1, 0)]
+		s.next, s.isTurn, s.candidates = candidate{}, false, s.candidates[:max(len(s.candidates)-1, 0)]
 	}
 }
 
@@ -138,17 +146,22 @@ func (r *recent) add(p, file string, info safefs.Info) {
 
 func (s *series) add(v candidate) {
 	v.databases[0], s.database = s.database, nil
-	stood := v.at.Sub(s.last.at) // by the wall clock, which goes on while the machine sleeps
 	// After the clock is set back, new names sort between the old, so a difference may no longer be next to its base.
-	if stood < 0 {
-		s.candidates = nil
+	if v.at.Before(s.last.at) {
+		s.candidates, s.own, s.turns = nil, stream{}, stream{}
 	}
+	in := &s.own
+	if s.isTurn {
+		in = &s.turns
+	}
+	stood := v.at.Sub(in.last) // by the wall clock, which goes on while the machine sleeps
+	in.last, s.isTurn = v.at, false
 	for i, p := range paces {
-		if stood < 0 || stood >= p.pause {
-			s.runs[i] = new(run)
+		if stood >= p.pause {
+			in.runs[i] = new(run)
 			continue
 		}
-		r := s.runs[i]
+		r := in.runs[i]
 		r.lead = max(r.lead-stood, 0) + p.worth/worthBytes*time.Duration(min(max(v.size, worthBytes), MinDeltaSize))
 		r.busy, v.runs[i] = r.busy || r.lead > p.lead, r
 	}
@@ -161,11 +174,12 @@ func (s *series) add(v candidate) {
 }
 
 // thin takes the candidates off the list that are to be removed now, and returns their mtimes by file. Of each period
-// the largest stays, so that what a truncation has cut off can still be restored. So do the last two versions, among
-// which a merge looks for its base.
+// the journals stay that a database needs, or else the largest version, so that what a truncation has cut off can still
+// be restored. So do the last two versions, among which a merge looks for its base.
 func (s *series) thin(now time.Time) (drop map[string]int64, isBusy bool) {
 	drop = make(map[string]int64)
 	var best candidate
+	var bestIsNeeded bool
 	for _, v := range s.candidates[:max(len(s.candidates)-2, 0)] {
 		age, isDue := now.Sub(v.at), false
 		for i, r := range v.runs {
@@ -174,15 +188,16 @@ func (s *series) thin(now time.Time) (drop map[string]int64, isBusy bool) {
 			}
 		}
 		isNeeded := slices.ContainsFunc(v.databases[:], func(thinned *bool) bool { return thinned != nil && !*thinned })
-		if !isDue || isNeeded || now.Sub(v.listed) < listedFor {
+		if !isDue || now.Sub(v.listed) < listedFor {
 			continue
 		}
 		// The periods are powers of two, so each is made of two earlier ones, and chooses among what those have kept.
 		switch period := time.Duration(1) << (bits.Len64(uint64(age/perAge)) - 1); {
 		case !v.at.Truncate(period).Equal(best.at.Truncate(period)):
-			best = v
-		case v.size >= best.size:
-			drop[best.file], best = best.mtime, v
+			best, bestIsNeeded = v, isNeeded
+		case bestIsNeeded && isNeeded:
+		case !bestIsNeeded && (isNeeded || v.size >= best.size):
+			drop[best.file], best, bestIsNeeded = best.mtime, v, isNeeded
 		default:
 			drop[v.file] = v.mtime
 		}

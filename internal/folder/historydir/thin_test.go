@@ -16,6 +16,7 @@ type busyFile struct {
 	*History
 	now, thinned time.Time
 	kept         map[string]bool
+	isTurn       bool // another machine replaces the next versions
 }
 
 func newBusyFile() *busyFile {
@@ -42,7 +43,7 @@ func (f *busyFile) pass(d time.Duration) {
 func (f *busyFile) displace(stood time.Duration, size int64, continued bool) string {
 	f.pass(stood)
 	if continued {
-		f.Continued("f", size, 1)
+		f.Continued("f", size, 1, f.isTurn)
 	} else {
 		f.Interrupted("f")
 	}
@@ -117,7 +118,7 @@ func TestWhatStaysOfABusyFile(t *testing.T) {
 		"the version before a truncation": func(f *busyFile) string { return f.displace(tick, 2*size, true) },
 		"the version before a conflict":   func(f *busyFile) string { defer f.Interrupted("f"); return f.write(1, tick, size) },
 		"another file than was announced": func(f *busyFile) string {
-			f.Continued("f", size, 2)
+			f.Continued("f", size, 2, false)
 			f.pass(tick)
 			file := KeptPath("f", f.now)
 			f.recent.add("f", file, safefs.Info{Size: size, MTime: 1})
@@ -131,6 +132,27 @@ func TestWhatStaysOfABusyFile(t *testing.T) {
 		if f.write(3000, tick, size); !f.kept[stays] || len(f.kept) > 250 {
 			t.Errorf("%s: kept: %v, among %d versions; want it among few", name, f.kept[stays], len(f.kept))
 		}
+	}
+}
+
+func TestTurnsOfTwoMachines(t *testing.T) {
+	const tick = 200 * time.Millisecond
+	f, saves := newBusyFile(), []string(nil)
+	for range 50 { // a person saves a program's busy file
+		f.isTurn = false
+		f.write(150, tick, 1)
+		f.isTurn = true
+		saves = append(saves, f.write(1, tick, 1), f.write(1, tick, 1))
+	}
+	for _, file := range saves {
+		if !f.kept[file] {
+			t.Fatalf("%s is gone, which a person has saved or replaced", file)
+		}
+	}
+	f = newBusyFile()
+	f.isTurn = true
+	if f.write(3000, tick, 1); len(f.kept) > 150 {
+		t.Errorf("%d versions stay of a file that two programs write in turn, want at most 150", len(f.kept))
 	}
 }
 
@@ -173,7 +195,7 @@ func TestLogStaysWithItsDatabase(t *testing.T) {
 	f, logOf := newBusyFile(), make(map[string]string)
 	displace := func(p string) string {
 		file := KeptPath(p, f.now)
-		f.Continued(p, MinDeltaSize, 1)
+		f.Continued(p, MinDeltaSize, 1, false)
 		f.recent.add(p, file, safefs.Info{Size: MinDeltaSize, MTime: 1})
 		f.kept[file] = true
 		return file
@@ -191,15 +213,15 @@ func TestLogStaysWithItsDatabase(t *testing.T) {
 			t.Fatalf("%s stays without %s", database, log)
 		}
 	}
-	if len(f.kept) > 300 {
-		t.Errorf("%d versions stay, want at most 300", len(f.kept))
+	if len(f.kept) > 220 {
+		t.Errorf("%d versions stay, want at most 220", len(f.kept))
 	}
 }
 
 func TestFilesAtRestAreForgotten(t *testing.T) {
 	f := newBusyFile()
 	for i := range 2 * maxSeries {
-		f.Continued(fmt.Sprint(i), 0, 0)
+		f.Continued(fmt.Sprint(i), 0, 0, false)
 		f.recent.add(fmt.Sprint(i), KeptPath(fmt.Sprint(i), f.now), safefs.Info{})
 	}
 	if got := len(f.recent.byPath); got > maxSeries {
@@ -224,7 +246,7 @@ func TestVersionThatMayBeOpenIsNotThinned(t *testing.T) {
 			h.must(os.WriteFile(h.full("old"), []byte("a line"), 0o600))
 			info, err := h.root.Lstat("old")
 			h.must(err)
-			h.Continued("d/image", info.Size, info.MTime)
+			h.Continued("d/image", info.Size, info.MTime, false)
 			h.must(h.Keep("old", "d/image"))
 		}
 		_, err := h.Thin(t.Context(), time.Now().Add(time.Hour))
