@@ -27,8 +27,8 @@ import (
 )
 
 // The simulator needs hours for a day of its TestBusyDay. This file plays the same files to the history of the
-// receiving node alone: the versions are real files, and the pruner runs under a fake clock. The writer, the watcher and
-// the network are replaced by the rate at which the simulator delivers versions. Both tests log the same figures.
+// receiving node alone: the versions are real files, and the pruner runs under a fake clock. The writer, the watcher
+// and the network are replaced by the rate at which the simulator delivers versions. Both tests log the same figures.
 
 var busyFor = flag.Duration("busy-for", 4*time.Minute, "for how long the files of TestBusyDay are written")
 
@@ -145,7 +145,8 @@ func (r *busyReceiver) receive(f *busyFile) {
 	temp, now := r.folder.TempName(), time.Now()
 	patch := r.history.PlanPatch(r.t.Context(), f.path, folder.DiskOf(old), base, f.blocks)
 	if patch == nil {
-		r.must(errors.Join(os.WriteFile(r.full(temp), f.data, 0o644), os.Chtimes(r.full(temp), now, now), swap(temp, index.Disk{})))
+		r.must(errors.Join(os.WriteFile(r.full(temp), f.data, 0o644), os.Chtimes(r.full(temp), now, now)))
+		r.must(swap(temp, index.Disk{}))
 		return
 	}
 	fetched, err := os.Create(r.full(temp))
@@ -236,7 +237,7 @@ func playBusyDay(t *testing.T, program busyProgram) {
 	for _, f := range files {
 		size, versions = size+int64(len(f.data)), versions+r.verify(f)
 	}
-	t.Logf("%d KiB at the end; the history has %d of %d versions, and has grown by %d KiB: %.1f times as much, and %.1f at its peak",
+	t.Logf("%d KiB at the end; %d of %d versions are kept in %d KiB: %.1f times as much, and %.1f at the peak",
 		size>>10, versions, r.archived, grown>>10, float64(grown)/float64(size), float64(peak)/float64(size))
 	if grown >= 100*size {
 		t.Errorf("the history has grown by %d bytes, want less than 100 times %d", grown, size)

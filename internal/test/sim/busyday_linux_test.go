@@ -131,11 +131,12 @@ func (c *cluster) playBusyDay(name string, writer busyWriter) (figures string) {
 		}
 	})
 	files := len(list(filepath.Join(b.dir, folder.HistoryDir)))
-	if files > 150 || !slices.ContainsFunc(kept, func(k control.HistoryVersion) bool { return k.MTime.Sub(c.begun) < 20*time.Second }) {
+	isFirst := func(k control.HistoryVersion) bool { return k.MTime.Sub(c.begun) < 20*time.Second }
+	if files > 150 || !slices.ContainsFunc(kept, isFirst) {
 		c.fail("wrong", "%d versions are kept; want few, with the one from before the first change", files)
 	}
 	size := float64(cmp.Or(len(final), 1))
-	return fmt.Sprintf("%d KiB at the end; the history has %d of %d versions, and has grown by %d KiB: %.1f times as much, and %.1f at its peak",
+	return fmt.Sprintf("%d KiB at the end; %d of %d versions are kept in %d KiB: %.1f times as much, and %.1f at the peak",
 		len(final)>>10, files-1, len(archived)-1, grown>>10, float64(grown)/size, float64(peak)/size)
 }
 

@@ -3,7 +3,8 @@
 export const count = (n, one, many = one + 's') => `${n.toLocaleString()} ${n === 1 ? one : many}`
 
 // fromEarlier is what follows the notice of a restore for a time, if some versions of that time were thinned.
-export const fromEarlier = done => done?.earlier ? ` ${count(done.earlier, 'file')} came from an earlier time, the last from which a version is kept.` : ''
+export const fromEarlier = done => done?.earlier
+  ? ` ${count(done.earlier, 'file')} came from an earlier time, the last from which a version is kept.` : ''
 
 export function size(n) {
   let unit = 0
