@@ -26,8 +26,8 @@ func (h *History) yield(w walker, paths []string, each func(control.HistoryVersi
 	if len(paths) == 0 {
 		return nil
 	}
-	w.h, w.only, w.stats = h, namesAbove(paths...), h.root.Survey()
-	defer w.stats.Close()
+	w.h, w.only, w.lists = h, namesAbove(paths...), true
+	defer h.root.KeepDirs()()
 	w.visit = func(versions []stored) error {
 		for _, v := range versions {
 			if err := each(v.HistoryVersion); err != nil {

@@ -107,10 +107,10 @@ type walker struct {
 	h *History
 	// visit gets all versions of a path: files, links and empty directories.
 	visit func([]stored) error
-	// stats is set in a walk that lists versions, and gives each difference the size of its version. Without it, the
+	// lists is set in a walk that lists versions, and gives each difference the size of its version. Without it, the
 	// walk measures their space. That of a directory is divided among all that is in it, so the sum is what du shows.
 	// A file with several names has its whole space under each.
-	stats *safefs.DirCache
+	lists bool
 	// only has the wanted names of each directory that is above a wanted path. Of any other, all are wanted.
 	only map[string]wantedNames
 	// skips, if set, reports whether a file is left out, with all below it. The time of a mirror is zero.
@@ -204,10 +204,10 @@ func (w *walker) walkName(ctx context.Context, dir string, names []keptName) err
 func (w *walker) describe(file, p string, at time.Time) (v stored, err error) {
 	var info safefs.Info
 	var space Space
-	if w.stats == nil {
+	if !w.lists {
 		info, space = w.h.spaceOf(file)
 	} else {
-		info, err = w.stats.Lstat(file)
+		info, err = w.h.root.Lstat(file)
 	}
 	if info.Kind == 0 {
 		if twin := differencePath(file); twin != file && isDifference(twin) && ignoreNotKept(err) == nil {
@@ -223,7 +223,7 @@ func (w *walker) describe(file, p string, at time.Time) (v stored, err error) {
 	if info.Links > 1 {
 		v.link = &linkedFile{inode: info.Inode, space: space, names: int64(info.Links)}
 	}
-	if v.difference = info.Kind == safefs.File && isDifference(file); v.difference && w.stats != nil {
+	if v.difference = info.Kind == safefs.File && isDifference(file); v.difference && w.lists {
 		v.Size = w.h.versionSize(file)
 	}
 	return v, nil
