@@ -126,6 +126,9 @@ func TestCompare(t *testing.T) {
 		"merge": {
 			[]Item{edited("f", 1, "a\n2\n3\n4\n5\n")}, []Item{edited("f", 2, "1\n2\n3\n4\nb\n")}, Header{}, "merge f",
 		},
+		"one side has both edits": {
+			[]Item{edited("f", 1, "a\n2\n3\n4\nb\n")}, []Item{edited("f", 2, "1\n2\n3\n4\nb\n")}, Header{}, "send f",
+		},
 		"an edit meets a change of the mode": {
 			[]Item{edited("f", 1, "a")}, []Item{executable}, Header{}, "unknown f",
 		},
@@ -154,6 +157,14 @@ func TestCompare(t *testing.T) {
 			[]Item{{Path: "d", Entry: oldDir, Found: dir}, created("d/.DS_Store", 1, file("a")), unchanged("d/f")},
 			[]Item{{Path: "d", Entry: version(oldDir, nil, 2, 2)}, deleted("d/f", 2)}, Header{},
 			"unknown d, unknown d/.DS_Store, delete here d/f",
+		},
+		"a file replaces a directory with local work": {
+			[]Item{{Path: "d", Entry: version(oldDir, file("a"), 1, 2), Found: file("a")}, deleted("d/f", 1)},
+			[]Item{{Path: "d", Entry: oldDir, Found: dir}, held(edited("d/f", 2, "b"), HeldLocal)},
+			Header{Mode: "receive"}, "unknown d, unknown d/f",
+		},
+		"an old copy whose version the peer lacks": {
+			nil, []Item{held(deleted("f", 2), HeldUndo)}, Header{}, "unknown f",
 		},
 		"a deleted directory": {
 			[]Item{{Path: "d", Entry: oldDir, Found: dir}, unchanged("d/f")},

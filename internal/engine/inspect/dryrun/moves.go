@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"resonate/internal/engine/peers/moves"
 	"resonate/internal/reconcile"
 	"resonate/merkle"
 )
@@ -30,18 +31,18 @@ func (p *pass) followMoves() {
 			if s.Mode == modeSend || !slices.ContainsFunc(from, concerns) {
 				continue
 			}
-			// A dry scan makes the note first, and then finds the edit.
-			note, target := *n, &to[0].at[1-i]
-			isOtherFile := !sameContent(target.Found, attributesOf(from[0].at[i].Entry))
-			note.Edited = n.Edited || target.Edited && isFile(target.Found) && isOtherFile
-			plan := reconcile.Follow(&note, followers[i])
+			plan := reconcile.Follow(n, followers[i])
+			rewritten, known := from[0].at[i].isRewritten()
 			switch alone := !meets(n.From) && !meets(n.To) && !s.selection.Names(n.From); {
-			case alone && plan.Verdict == reconcile.MergeInParts:
-			case alone && plan.Verdict == reconcile.Rename && s.isPlainRename(n, plan, from):
+			case alone && (plan.Verdict == reconcile.MergeInParts && !plan.Loses || rewritten):
+			case alone && plan.Verdict == reconcile.Rename && known && s.isPlainRename(n, plan, from):
 				p.rename(s, n, followers[i].Carrier(n), from)
 			default:
-				if plan.Verdict == reconcile.GiveWay { // the target of an earlier move is renamed
-					from = p.row(plan.From).subtree(from)
+				// Of two competing moves the later one wins, and only the pass gives them their stamps.
+				for _, k := range followers[i].Notes.Nearby(n) {
+					if k.By.Node != n.By.Node && !k.In(n.Seen) {
+						to = p.row(k.To).subtree(to)
+					}
 				}
 				for _, r := range slices.Concat(from, to) {
 					r.markUnknown(byRename)
@@ -50,6 +51,21 @@ func (p *pass) followMoves() {
 		}
 	}
 	slices.SortFunc(p.rows, func(a, b *row) int { return ComparePaths(a.path, b.path) })
+}
+
+// isRewritten reports whether the scan has found another file in the place of the synced one, so that a rename does not
+// take it along. known is false if the texts that would show this are not at hand.
+func (it *Item) isRewritten() (rewritten, known bool) {
+	if !it.Edited || it.Held != "" || len(it.Bases) == 0 || !it.Entry.Live() || it.Entry.Kind != merkle.File {
+		return false, true
+	}
+	synced := it.Bases[len(it.Bases)-1]
+	if synced.Size == 0 || synced.Content == it.Entry.Content {
+		return false, true
+	}
+	before, after := it.text(synced), it.text(it.Entry)
+	known = before != nil && after != nil
+	return known && !moves.KeepsHalfOfText(before, after), known
 }
 
 func (p *pass) follower(s *side) reconcile.Follower {

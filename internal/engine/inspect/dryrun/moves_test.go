@@ -21,7 +21,8 @@ func TestCompareFollowsNotes(t *testing.T) {
 		want       []string
 	}{
 		{name: "unchanged", item: unchanged("f"), want: []string{"rename here f", "same g"}},
-		{name: "edited", item: edited("f", 1, "edit"), want: []string{"rename here f", "send g"}},
+		{name: "edited", item: edited("f", 1, "1\n2\n3\n4\nb\n"), want: []string{"rename here f", "send g"}},
+		{name: "rewritten", item: edited("f", 1, "another text"), want: []string{"send f", "receive g"}},
 		{name: "send-only", mode: modeSend, item: unchanged("f"), want: []string{"differs f here", "differs g here"}},
 		{name: "relayed by a release", old: true, item: unchanged("f"), want: []string{"delete here f", "receive g"}},
 	} {

@@ -140,6 +140,8 @@ func (s *side) put(r *row, theirs *merkle.Entry, plan reconcile.Plan) {
 	case me.Ignored && me.Found != nil && after != nil:
 		me.blocked = inTheWay
 	case me.Ignored && me.Found != nil: // there is nothing to delete
+	case !available && me.Held == HeldUndo:
+		r.markUnknown(byContent)
 	case !available && other.Ignored && !other.Lacking: // the peer withholds it
 	case !available:
 		me.blocked = "the other folder does not have the content of its version"
@@ -196,7 +198,8 @@ func (s *side) resolve(r *row) bool {
 	case reconcile.Theirs:
 		attrs = theirs.Attributes
 	case reconcile.Merged:
-		attrs.Size, attrs.Content, r.merged = int64(len(text)), hashOf(text), true
+		attrs.Size, attrs.Content = int64(len(text)), hashOf(text)
+		r.merged = !sameContent(&attrs, me.Found) && !sameContent(&attrs, &theirs.Attributes) // else one has both edits
 	default:
 		r.markUnknown(byOrder)
 	}

@@ -21,6 +21,7 @@ const (
 	byNewRules   = "the ignore rules for it change in the same sync"
 	inRepository = "both sides have changed this git repository"
 	mayGetCopies = "both sides have changed this git repository, so its refs may get conflict copies"
+	byContent    = "it is outdated or damaged, and is restored only if another path has its synced content"
 	byRename     = "it is part of a rename that meets other changes"
 )
 
@@ -87,11 +88,15 @@ func (p *pass) markDirectories() {
 			if r.keeps && isDir(me.Found) && !isDir(me.after) {
 				r.markUnknown(inDeletedDir)
 			}
+			if top := r.replacedAbove(i); top != nil && me.Held != "" && me.Found != nil { // it may become one copy
+				r.markUnknown(inDeletedDir)
+				top.markUnknown(inDeletedDir)
+			}
 			dir := r.parent
 			if dir == nil || isDir(dir.at[i].after) {
 				continue
 			}
-			if me.after != nil || (r.unknown != "" || me.blocked != "") && isDir(dir.at[i].Found) {
+			if me.after != nil || me.Held == HeldUndo || (r.unknown != "" || me.blocked != "") && isDir(dir.at[i].Found) {
 				dir.markUnknown(inDeletedDir)
 				if rules := p.byPath[merkle.Join(dir.path, ignore.Name)]; rules != nil {
 					rules.markUnknown(inDeletedDir) // it may stay for what it ignores
@@ -102,4 +107,14 @@ func (p *pass) markDirectories() {
 			}
 		}
 	}
+}
+
+// replacedAbove returns the directory above r in whose place the pass may put something else on one side, or nil.
+func (r *row) replacedAbove(side int) *row {
+	for dir := r.parent; dir != nil; dir = dir.parent {
+		if me := &dir.at[side]; isFile(me.after) || dir.unknown != "" && me.Held != "" && !me.Entry.IsDir() {
+			return dir
+		}
+	}
+	return nil
 }

@@ -17,16 +17,24 @@ import (
 
 // enterMoves makes the moves that the last walk has found, and reports whether there were any.
 func (s *Scan) enterMoves() (entered bool) {
-	byPath := make(map[string]*change)
+	byPath, byTarget := make(map[string]*change), make(map[string]*renames.Pair)
 	for _, c := range s.changes {
 		byPath[c.Path] = c
 	}
 	found := s.findMoves()
+	for _, m := range found {
+		byTarget[m.To] = m
+	}
+	found = slices.DeleteFunc(found, func(m *renames.Pair) bool { // it waits for the move that brings its directory
+		dir, _ := merkle.SplitPath(m.To)
+		outer := renames.Innermost(byTarget, dir)
+		return outer != nil && s.isMovable(outer.From, outer.To)
+	})
 	for _, freesName := range []bool{true, false} { // what has taken such a name is new in the next walk
 		for _, m := range found {
 			inUse := byPath[m.From] == nil || byPath[m.From].Attrs != nil
 			if inUse == freesName && s.isMovable(m.From, m.To) && s.enterParents(m.To, byPath) {
-				s.enterMove(m.From, m.To)
+				s.enterMove(m)
 				entered = true
 			}
 		}
@@ -56,19 +64,25 @@ func (s *Scan) findMoves() (found []*renames.Pair) {
 	}
 	edited := reconcile.Waiting{Total: s.tree.Root().Files}
 	for _, p := range matcher.Pairs() {
-		// The pass may take an edited file for the same one. If that matters, Compare calls it unknown.
-		if !p.Same.Or(s.keepsChild(p.From, p.To)) {
-			continue
-		}
-		found = append(found, p)
-		if p.Edited {
-			edited.Deletions++
+		if p.Same.Or(s.keepsChild(p.From, p.To)) {
+			found = append(found, p)
+			if p.Edited {
+				edited.Deletions++
+			}
 		}
 	}
-	if guard := (reconcile.Guard{Burst: s.Burst}); guard.Many(edited) { // they are judged as a burst
-		found = slices.DeleteFunc(found, func(p *renames.Pair) bool { return p.Edited })
+	// Only a first scan moves an edited file at once, and only if it is surely the same and no burst is likely. Otherwise
+	// the file is judged as a deletion and a new file, and is moved when those are published.
+	guard := reconcile.Guard{Burst: s.Burst}
+	isHeld := edited.Deletions > 0 && s.judgeBurst(nil) == reconcile.Hold
+	for _, p := range found {
+		if p.Edited && (!s.first || p.Same != samefile.Yes || guard.Many(edited)) {
+			p.Route = renames.Apart
+		}
 	}
-	return found
+	return slices.DeleteFunc(found, func(p *renames.Pair) bool {
+		return p.Route == renames.Apart && (isHeld || p.Kind != merkle.File)
+	})
 }
 
 // keepsChild reports whether to holds something that was recorded in from, or nothing was.
@@ -123,11 +137,14 @@ func (s *Scan) enterParents(path string, changes map[string]*change) bool {
 }
 
 // enterMove moves the entries and records of a subtree, and leaves the note.
-func (s *Scan) enterMove(from, to string) {
-	n := reconcile.NewNote(s.tree, from, to, s.by, s.catalog.Seen(), s.catalog.Horizon())
+func (s *Scan) enterMove(m *renames.Pair) {
+	n := reconcile.NewNote(s.tree, m.From, m.To, s.by, s.catalog.Seen(), s.catalog.Horizon())
+	if m.Route == renames.Apart {
+		n = n.AsEdited()
+	}
 	s.putNote(n)
 	carrier := reconcile.Follower{Self: s.by.Node, Tree: s.tree, Notes: s.moves, Seen: s.catalog.Seen()}.Carrier(n)
-	for _, path := range s.pathsFrom(from) {
+	for _, path := range s.pathsFrom(m.From) {
 		carried, rec := carrier.Carry(path), s.catalog.Record(path)
 		s.enter(n.NewName(path), carried.New, n)
 		s.enter(path, carried.Old, n)
