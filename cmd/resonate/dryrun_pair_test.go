@@ -37,6 +37,7 @@ type folderPair struct {
 	restoredState bool            // it had the node's state
 	policy        string          // for conflicts
 	written       int             // makes each content and each mtime unique
+	passedAt      int             // written, at the last pass
 	seen          map[string]bool // the paths that a disk has had before a pass or a change
 	story         []string        // what was done, for the message of a failure
 }
@@ -108,7 +109,10 @@ func (p *folderPair) configure(here, there string) {
 func (s *pairSide) command(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, s.p.root+"/resonate", args...)
 	cmd.Dir = s.home
-	cmd.Env = []string{"HOME=" + s.home, "XDG_RUNTIME_DIR=" + s.home + "/run", "PATH=" + s.p.root + ":" + os.Getenv("PATH"), "GORACE=atexit_sleep_ms=0"}
+	cmd.Env = []string{
+		"HOME=" + s.home, "XDG_RUNTIME_DIR=" + s.home + "/run", "PATH=" + s.p.root + ":" + os.Getenv("PATH"),
+		"GORACE=atexit_sleep_ms=0", "GOMAXPROCS=" + os.Getenv("GOMAXPROCS"),
+	}
 	return cmd
 }
 
@@ -135,7 +139,7 @@ func (p *folderPair) pass() {
 	p.tell("pass")
 	before := p.disks()
 	p.sides[0].run([]int{0, exitTimeout}, "sync", "d", "-peer", remoteFolder, "-port", "0")
-	p.met = true
+	p.met, p.passedAt = true, p.written
 	for i, s := range p.sides {
 		s.awaitExit()
 		s.noteReceived(before[i])
@@ -165,10 +169,11 @@ func (s *pairSide) noteReceived(before diskState) {
 		s.heldFiles[name] = f != s.received[name]
 	}
 	held := s.held()
-	after := s.disk()
+	after, disks := s.disk(), s.p.disks()
 	maps.DeleteFunc(s.received, func(name string, _ diskFile) bool { return !slices.Contains(held, name) && !mayBeIgnored(name) })
 	for name, f := range after {
-		if !slices.Contains(held, name) && (!mayBeIgnored(name) || f != before[name]) {
+		isSynced := !mayBeIgnored(name) || f != before[name] || disks[0][name] == disks[1][name]
+		if isSynced && !slices.Contains(held, name) {
 			s.received[name] = f
 		}
 	}

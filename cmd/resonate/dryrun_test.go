@@ -11,7 +11,9 @@ import (
 	"math/rand/v2"
 	"os"
 	"path"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -19,6 +21,7 @@ import (
 	"resonate/internal/folder"
 	"resonate/internal/reconcile"
 	"resonate/internal/test/level"
+	"resonate/internal/test/safety"
 	"resonate/pkg/appfiles/gitrepo"
 )
 
@@ -30,6 +33,11 @@ func TestDryRunListsThePass(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
 	dryRunsFrom(t, level.Seed(t), max(*dryRunSeeds, 3))
+	// In these, a file that was edited and renamed meets an edit, a link replaces a directory with a receive-only
+	// folder's work, and a receive-only folder begins with one of its peer's files.
+	for _, seed := range []uint64{80001, 70013, 100005} {
+		dryRunsFrom(t, seed, 1)
+	}
 }
 
 func TestDryRunListsMorePasses(t *testing.T) {
@@ -138,12 +146,14 @@ func (p *folderPair) compareDryRun() bool {
 	if now := p.fingerprint(); now != untouched {
 		p.t.Errorf("the dry run has changed files. Before:\n%s\nafter:\n%s", untouched, now)
 	}
+	work := p.newWork(before)
 	var files [2]map[string]fs.FileInfo
 	for i, s := range p.sides {
 		files[i] = s.files()
 		s.renameAsListed(report.Peers[0], before[i], files[i])
 	}
 	p.pass()
+	p.checkKept(work)
 	listed, done := listedLines(report.Peers[0]), p.doneLines(before, p.disks())
 	for i, s := range p.sides {
 		s.addWrongRenames(done, before[i], files[i])
@@ -156,6 +166,38 @@ func (p *folderPair) compareDryRun() bool {
 			onlyListed, onlyDone, strings.Join(p.story, "\n"), strings.Join(listed.without(nil), "; "))
 	}
 	return !p.t.Failed()
+}
+
+// uniqueLine matches the lines and link targets that only one change has written, with the number of that change.
+var uniqueLine = regexp.MustCompile(`(?m)^(?:edit |line 1 of text |target-)(\d+)$`)
+
+// newWork returns the lines on the disks that were written since the last pass, each with its path.
+func (p *folderPair) newWork(disks [2]diskState) map[string]string {
+	work := make(map[string]string)
+	for _, disk := range disks {
+		for name, f := range disk {
+			for _, match := range uniqueLine.FindAllStringSubmatch(f.content, -1) {
+				if n, _ := strconv.Atoi(match[1]); n > p.passedAt && !reconcile.IsDesktopFile(name) {
+					work[match[0]] = name
+				}
+			}
+		}
+	}
+	return work
+}
+
+// checkKept checks that the last pass has left all that work on a disk, whatever the dry run has said.
+func (p *folderPair) checkKept(work map[string]string) {
+	for _, disk := range p.disks() {
+		for _, f := range disk {
+			for line := range strings.SplitSeq(f.content, "\n") {
+				delete(work, line)
+			}
+		}
+	}
+	if len(work) > 0 && p.policy != "latest" {
+		safety.Errorf(p.t, "the pass has lost %q\n%s", work, strings.Join(p.story, "\n"))
+	}
 }
 
 // files returns the regular files of a folder.
@@ -196,7 +238,7 @@ func (s *pairSide) addWrongRenames(done lineSet, before diskState, files map[str
 		_, isCopy := reconcile.ParseCopy(name)
 		for listedName, was := range files {
 			switch same := os.SameFile(was, now); {
-			case isCopy, before[listedName] != after[name], !was.ModTime().Equal(now.ModTime()):
+			case isCopy, s.p.copiedDir(name) != "", before[listedName] != after[name], !was.ModTime().Equal(now.ModTime()):
 			case same && !os.SameFile(files[name], now) && !os.SameFile(was, filesAfter[listedName]): // else a hard link
 				done[listLine{"renamed", s.word, name}] = false
 			case !same && listedName == name:
@@ -247,7 +289,7 @@ func (p *folderPair) doneLines(before, after [2]diskState) lineSet {
 	for i, side := range p.sides {
 		unsentCopies := make(map[string]bool) // the dry run lists these as overwritten
 		for _, held := range side.held() {
-			if _, isCopy := reconcile.ParseCopy(held); isCopy && !p.seen[held] {
+			if _, isCopy := reconcile.ParseCopy(held); isCopy && !p.seen[held] || p.copiedDir(held) != "" {
 				unsentCopies[held] = true
 				continue
 			}
@@ -255,6 +297,8 @@ func (p *folderPair) doneLines(before, after [2]diskState) lineSet {
 		}
 		for name := range after[i] {
 			switch c, isCopy := reconcile.ParseCopy(name); {
+			case p.copiedDir(name) != "":
+				lines[listLine{dryrun.Conflict, "", p.copiedDir(name)}] = false
 			case unsentCopies[name]:
 			case isCopy && !p.seen[name]:
 				lines[listLine{dryrun.Conflict, "", c.Path}] = false
@@ -270,6 +314,16 @@ func (p *folderPair) doneLines(before, after [2]diskState) lineSet {
 		p.describe(lines, name, [2]diskFile{before[0][name], before[1][name]}, [2]diskFile{after[0][name], after[1][name]})
 	}
 	return lines
+}
+
+// copiedDir returns the directory of which the last pass has made a conflict copy above name, or "".
+func (p *folderPair) copiedDir(name string) string {
+	for dir := path.Dir(name); dir != "."; dir = path.Dir(dir) {
+		if c, isCopy := reconcile.ParseCopy(dir); isCopy && !p.seen[dir] {
+			return c.Path
+		}
+	}
+	return ""
 }
 
 // describe adds the lines for one path.
