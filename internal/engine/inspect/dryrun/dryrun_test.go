@@ -163,6 +163,14 @@ func TestCompare(t *testing.T) {
 			[]Item{{Path: "d", Entry: oldDir, Found: dir}, held(edited("d/f", 2, "b"), HeldLocal)},
 			Header{Mode: "receive"}, "unknown d, unknown d/f",
 		},
+		"a version arrives for a file that a held directory has replaced": {
+			[]Item{deleted("d", 1)},
+			[]Item{
+				{Path: "d", Entry: version(synced, file("a"), 2, 2), Found: dir, Edited: true, Held: HeldLocal},
+				{Path: "d/f", Found: file("b"), Edited: true, Held: HeldLocal},
+			},
+			Header{Mode: "receive"}, "unknown d, unknown d/f",
+		},
 		"an old copy whose version the peer lacks": {
 			nil, []Item{held(deleted("f", 2), HeldUndo)}, Header{}, "unknown f",
 		},

@@ -112,7 +112,9 @@ func (p *pass) markDirectories() {
 // replacedAbove returns the directory above r in whose place the pass may put something else on one side, or nil.
 func (r *row) replacedAbove(side int) *row {
 	for dir := r.parent; dir != nil; dir = dir.parent {
-		if me := &dir.at[side]; isFile(me.after) || dir.unknown != "" && me.Held != "" && !me.Entry.IsDir() {
+		me, theirs := &dir.at[side], dir.at[1-side].Entry
+		inDoubt := dir.unknown != "" || me.Entry.Live() && theirs != nil && !merkle.SameEntry(me.Entry, theirs)
+		if isFile(me.after) || inDoubt && me.Held != "" && !me.Entry.IsDir() {
 			return dir
 		}
 	}
