@@ -33,9 +33,12 @@ func TestDryRunListsThePass(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
 	dryRunsFrom(t, level.Seed(t), max(*dryRunSeeds, 3))
-	// In these, a file that was edited and renamed meets an edit, a link replaces a directory with a receive-only
-	// folder's work, and a receive-only folder begins with one of its peer's files.
-	for _, seed := range []uint64{80001, 70013, 100005} {
+	for _, seed := range []uint64{
+		80001,  // a file that was edited and renamed meets an edit
+		70013,  // a link replaces a directory with a receive-only folder's work
+		110170, // a node with a restored state renames files whose versions it has lost
+		200133, // a .DS_Store file is written into a directory that the peer has deleted
+	} {
 		dryRunsFrom(t, seed, 1)
 	}
 }

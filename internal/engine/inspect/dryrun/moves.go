@@ -138,6 +138,10 @@ func (p *pass) rename(s *side, n *reconcile.MoveNote, carrier *reconcile.Subtree
 	for _, r := range from {
 		target, moved := p.row(n.NewName(r.path)), r.at[s.index]
 		moved.Entry = cmp.Or(carrier.Carry(r.path).New, target.at[s.index].Entry)
+		theirs := target.at[s.peer.index].Entry
+		if theirs.Live() && moved.Entry.Live() && theirs.Version.Vector.Equal(moved.Entry.Version.Vector) {
+			moved.Entry = theirs // a follower derives the mover's gaps too
+		}
 		target.at[s.index], r.at[s.index] = moved, folderPath{Entry: r.at[s.peer.index].Entry}
 	}
 	s.rules.Forget(n.From)

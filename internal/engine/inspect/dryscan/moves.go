@@ -6,6 +6,7 @@ import (
 	"resonate/internal/engine/disk/renames"
 	"resonate/internal/engine/peers/moves"
 	"resonate/internal/engine/state/catalog"
+	"resonate/internal/engine/state/lostversions"
 	"resonate/internal/folder"
 	"resonate/internal/folder/samefile"
 	"resonate/internal/reconcile"
@@ -146,6 +147,10 @@ func (s *Scan) enterMove(m *renames.Pair) {
 	carrier := reconcile.Follower{Self: s.by.Node, Tree: s.tree, Notes: s.moves, Seen: s.catalog.Seen()}.Carrier(n)
 	for _, path := range s.pathsFrom(m.From) {
 		carried, rec := carrier.Carry(path), s.catalog.Record(path)
+		if carried.Moved {
+			carried.New = s.withGaps(carried.New, lostversions.Source{Old: s.tree.Get(n.NewName(path))})
+			carried.Old = s.withGaps(carried.Old, lostversions.Source{Old: carried.Source})
+		}
 		s.enter(n.NewName(path), carried.New, n)
 		s.enter(path, carried.Old, n)
 		if rec != nil && rec.Disk().Kind != 0 {

@@ -199,11 +199,16 @@ func (s *Scan) setEntry(it *dryrun.Item, c triage.Change) {
 	}
 	old, basis := s.tree.Get(c.Path), s.basis(c)
 	from := lostversions.Source{Old: old, Disk: c.Disk, Blocks: c.Blocks, Unseen: basis == nil && old != nil}
-	it.Entry = s.rules.Backups.LostVersions.WithGaps(reconcile.Publish(basis, c.Attrs, s.by), s.by, from, s.catalog.Horizon())
+	it.Entry = s.withGaps(reconcile.Publish(basis, c.Attrs, s.by), from)
 	if basis.Live() && basis.Kind == merkle.File {
 		it.Entry = s.indexes.Annotate(c.Path, it.Entry, basis)
 		it.Bases = []*merkle.Entry{basis}
 	}
+}
+
+// withGaps adds to a new version which of this node's own versions it may have been made without.
+func (s *Scan) withGaps(e *merkle.Entry, from lostversions.Source) *merkle.Entry {
+	return s.rules.Backups.LostVersions.WithGaps(e, s.by, from, s.catalog.Horizon())
 }
 
 // readNew completes the item of a new file with the hash of its content.
