@@ -383,6 +383,12 @@ func dropUnknown(listed, done lineSet) int {
 
 // allowRaces removes the lines that depend on the timing of a pass, or that the test cannot know.
 func (p *folderPair) allowRaces(listed, done lineSet) {
+	for l := range listed { // such a line stands for its directories, even if it is removed below
+		maps.DeleteFunc(done, func(k listLine, isDir bool) bool {
+			_, both := listed[k]
+			return isDir && !both && k.action == dryrun.Differs && l.action == k.action && folder.Below(k.path)(l.path)
+		})
+	}
 	var open []string
 	for l := range listed {
 		if l.action == dryrun.Blocked || l.action == dryrun.Differs && mayBeIgnored(l.path) { // the disks only differ
