@@ -113,8 +113,8 @@ func (p *pass) markDirectories() {
 func (r *row) replacedAbove(side int) *row {
 	for dir := r.parent; dir != nil; dir = dir.parent {
 		me, theirs := &dir.at[side], dir.at[1-side].Entry
-		inDoubt := dir.unknown != "" || me.Entry.Live() && theirs != nil && !merkle.SameEntry(me.Entry, theirs)
-		if isFile(me.after) || inDoubt && me.Held != "" && !me.Entry.IsDir() {
+		mayChange := dir.unknown != "" || me.Entry.Live() && theirs != nil && !merkle.SameEntry(me.Entry, theirs)
+		if isFile(me.after) || mayChange && me.Held != "" && !me.Entry.IsDir() {
 			return dir
 		}
 	}

@@ -72,8 +72,8 @@ func (s *Scan) findMoves() (found []*renames.Pair) {
 			}
 		}
 	}
-	// Only a first scan moves an edited file at once, and only if it is surely the same and no burst is likely. Otherwise
-	// the file is judged as a deletion and a new file, and is moved when those are published.
+	// Only a first scan moves an edited file at once, and only if it is surely the same and no burst is likely.
+	// Otherwise the file is judged as a deletion and a new file, and is moved when those are published.
 	guard := reconcile.Guard{Burst: s.Burst}
 	isHeld := edited.Deletions > 0 && s.judgeBurst(nil) == reconcile.Hold
 	for _, p := range found {
