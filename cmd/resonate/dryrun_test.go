@@ -241,7 +241,8 @@ func (s *pairSide) addWrongRenames(done lineSet, before diskState, files map[str
 		_, isCopy := reconcile.ParseCopy(name)
 		for listedName, was := range files {
 			switch same := os.SameFile(was, now); {
-			case isCopy, s.p.copiedDir(name) != "", before[listedName] != after[name], !was.ModTime().Equal(now.ModTime()):
+			case isCopy, s.p.copiedDir(name) != "":
+			case before[listedName] != after[name], !was.ModTime().Equal(now.ModTime()):
 			case same && !os.SameFile(files[name], now) && !os.SameFile(was, filesAfter[listedName]): // else a hard link
 				done[listLine{"renamed", s.word, name}] = false
 			case !same && listedName == name:

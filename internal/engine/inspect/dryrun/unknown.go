@@ -96,7 +96,8 @@ func (p *pass) markDirectories() {
 			if dir == nil || isDir(dir.at[i].after) {
 				continue
 			}
-			if me.after != nil || me.Held == HeldUndo || (r.unknown != "" || me.blocked != "") && isDir(dir.at[i].Found) {
+			mayStay := (r.unknown != "" || me.blocked != "") && isDir(dir.at[i].Found)
+			if me.after != nil || me.Held == HeldUndo || mayStay {
 				dir.markUnknown(inDeletedDir)
 				if rules := p.byPath[merkle.Join(dir.path, ignore.Name)]; rules != nil {
 					rules.markUnknown(inDeletedDir) // it may stay for what it ignores
