@@ -14,6 +14,7 @@ func TestCompareFollowsNotes(t *testing.T) {
 	by := reconcile.Author{Node: merkle.NodeID{2}, Stamp: 2}
 	n := reconcile.NewNote(&tree, "f", "g", by, nil, nil)
 	moved := []Item{{Path: n.Path, Entry: n.Entry}, deleted("f", 2), {Path: "g", Entry: reconcile.Moved(synced, nil, by), Found: &synced.Attributes}}
+	aside := Item{Path: "f", Entry: synced, Ignored: true, Lacking: true, Aside: true}
 	for _, c := range []struct {
 		name, mode string
 		old        bool
@@ -23,6 +24,7 @@ func TestCompareFollowsNotes(t *testing.T) {
 		{name: "unchanged", item: unchanged("f"), want: []string{"rename here f", "same g"}},
 		{name: "edited", item: edited("f", 1, "1\n2\n3\n4\nb\n"), want: []string{"rename here f", "send g"}},
 		{name: "rewritten", item: edited("f", 1, "another text"), want: []string{"send f", "receive g"}},
+		{name: "set aside", item: aside, want: []string{"unknown f", "unknown g"}},
 		{name: "send-only", mode: modeSend, item: unchanged("f"), want: []string{"differs f here", "differs g here"}},
 		{name: "relayed by a release", old: true, item: unchanged("f"), want: []string{"delete here f", "receive g"}},
 	} {
