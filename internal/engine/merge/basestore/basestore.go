@@ -4,8 +4,8 @@
 // The store is only a cache, of bounded size. If a base is missing or damaged, the two versions are not merged. So the
 // store never calls fsync, and verifies the hash of everything it reads.
 //
-// Contents are compressed and appended to the newest of a few segment files. When the store is too large, the oldest
-// segment is deleted. docs/formats.md describes the format.
+// Contents are compressed with S2, which takes a third of the time of zstd, and appended to the newest of a few segment
+// files. When the store is too large, the oldest segment is deleted. docs/formats.md describes the format.
 package basestore
 
 import (
@@ -19,7 +19,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/klauspost/compress/zstd"
+	"github.com/klauspost/compress/s2"
 
 	"resonate/merkle"
 	"resonate/pkg/fs/durable"
@@ -30,7 +30,7 @@ const MaxText = 256 << 10
 
 // Default limits of a Store.
 const (
-	DefaultMaxSize     = 64 << 20
+	DefaultMaxSize     = 128 << 20
 	defaultSegmentSize = 8 << 20
 	DefaultMaxTexts    = 1 << 15
 )
@@ -52,9 +52,8 @@ type Store struct {
 	SegmentSize int64 // roughly how much is evicted at a time; 0 means defaultSegmentSize
 	MaxTexts    int   // limit of the number of texts; 0 means DefaultMaxTexts
 
-	writing sync.Mutex // held while writing; guards file and enc
+	writing sync.Mutex // held while writing; guards file
 	file    *os.File   // the newest segment, or nil if there is none yet
-	enc     *zstd.Encoder
 
 	mu       sync.Mutex // guards what follows
 	opened   bool
@@ -187,65 +186,37 @@ func (s *Store) forget(h merkle.Hash, p location) {
 	}
 }
 
-// frameRoom is roughly how many bytes zstd adds to an incompressible text.
-const frameRoom = 16
+// buffers holds the buffers in which Put encodes texts.
+var buffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // Put stores texts in order, so the last is evicted last. It skips texts that are already stored or too large. It does
 // not verify the hashes.
-func (s *Store) Put(texts []Text) error { return s.put(texts, false) }
-
-// PutFast is Put for a caller that somebody waits for. It compresses only if it would have to evict texts otherwise.
-func (s *Store) PutFast(texts []Text) error {
-	s.mu.Lock()
-	size := s.size()
-	s.mu.Unlock()
-	for _, t := range texts {
-		size += int64(headerSize + len(t.Data) + frameRoom)
-	}
-	limit := cmp.Or(s.MaxSize, DefaultMaxSize)
-	return s.put(texts, size < limit-limit/compressedShare)
-}
-
-// compressedShare is the part of a store that PutFast keeps for compressed texts.
-const compressedShare = 16
-
-func (s *Store) put(texts []Text, plain bool) error {
+func (s *Store) Put(texts []Text) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	if !s.Opened() {
 		return errors.New("cannot store merge bases: the store is not open")
 	}
-	size := 0
+	buffer := buffers.Get().(*[]byte)
+	defer buffers.Put(buffer)
+	out, heads, seen := (*buffer)[:0], make([]header, 0, len(texts)), make(map[key]bool, len(texts))
 	for _, t := range texts {
-		size += headerSize + min(len(t.Data), MaxText) + frameRoom
-	}
-	out, heads := make([]byte, 0, size), make([]header, 0, len(texts))
-	for _, t := range texts {
-		if len(t.Data) > MaxText || s.Has(t.Hash) || slices.ContainsFunc(heads, func(h header) bool { return h.hash == t.Hash }) {
+		if len(t.Data) > MaxText || s.Has(t.Hash) || seen[keyOf(t.Hash)] {
 			continue
 		}
-		h := header{hash: t.Hash, size: uint32(len(t.Data)), offset: int64(len(out))}
-		out = append(out, make([]byte, headerSize)...)
-		out = s.appendFrame(out, t.Data, plain)
-		h.packed = uint32(len(out) - int(h.offset) - headerSize)
-		h.put(out[h.offset:])
+		seen[keyOf(t.Hash)] = true
+		at := len(out)
+		out = slices.Grow(out, headerSize+s2.MaxEncodedLen(len(t.Data))) // so that Encode writes in place
+		packed := s2.Encode(out[at+headerSize:cap(out)], t.Data)
+		out = out[:at+headerSize+len(packed)]
+		h := header{hash: t.Hash, size: uint32(len(t.Data)), packed: uint32(len(packed)), offset: int64(at)}
+		h.put(out[at:])
 		heads = append(heads, h)
 	}
-	if len(heads) == 0 {
+	if *buffer = out; len(heads) == 0 {
 		return nil
 	}
 	return s.append(out, heads)
-}
-
-// appendFrame appends a text to out, as a zstd frame.
-func (s *Store) appendFrame(out, text []byte, plain bool) []byte {
-	if plain {
-		return appendPlain(out, text)
-	}
-	if s.enc == nil {
-		s.enc = newEncoder()
-	}
-	return s.enc.EncodeAll(text, out)
 }
 
 // append writes the records encoded by Put to the newest segment, or to a new one if that is full.

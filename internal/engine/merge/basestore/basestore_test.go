@@ -7,7 +7,10 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
+
+	"github.com/klauspost/compress/zstd"
 
 	"resonate/merkle"
 )
@@ -85,6 +88,29 @@ func TestTextsAreKept(t *testing.T) {
 		t.Errorf("segments %v, want one of more than %d", got, size)
 	}
 	keeps(t, again, text(t, "later"), true)
+}
+
+// Releases up to 0.8 have stored zstd frames.
+func TestEarlierTextsAreRead(t *testing.T) {
+	enc, err := zstd.NewWriter(nil, zstd.WithWindowSize(MaxText), zstd.WithEncoderCRC(false))
+	if err != nil {
+		t.Fatal(err)
+	}
+	texts, file := []Text{text(t, "a line\n"), noise(t, 1, MaxText)}, []byte(magic)
+	for _, x := range texts {
+		packed, head := enc.EncodeAll(x.Data, nil), make([]byte, headerSize)
+		header{packed: uint32(len(packed)), size: uint32(len(x.Data)), hash: x.Hash}.put(head)
+		file = slices.Concat(file, head, packed)
+	}
+	s := &Store{Dir: t.TempDir()}
+	if err := os.WriteFile(segmentPath(s.Dir, 1), file, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	later := noise(t, 2, int(zstdMagic[0])) // its block begins with the same byte
+	put(t, opened(t, s), later)
+	for _, want := range append(texts, later) {
+		keeps(t, s, want, true)
+	}
 }
 
 // TestBounds has more texts put than may be kept: the files stay within their bounds, and the newest texts are there.

@@ -1,6 +1,7 @@
 package basestore
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"path/filepath"
 	"strconv"
 
+	"github.com/klauspost/compress/s2"
 	"github.com/klauspost/compress/zstd"
 
 	"resonate/merkle"
@@ -103,13 +105,7 @@ func readAt(f *os.File, offset int64, want merkle.Hash) ([]byte, error) {
 	if _, err := f.ReadAt(packed, offset+headerSize); err != nil {
 		return nil, damaged(err)
 	}
-	dec, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
-		zstd.WithDecoderMaxMemory(MaxText), zstd.WithDecodeAllCapLimit(true))
-	if err != nil {
-		return nil, err
-	}
-	defer dec.Close()
-	text, err := dec.DecodeAll(packed, make([]byte, 0, h.size))
+	text, err := unpack(packed, int(h.size))
 	if err != nil {
 		return nil, damaged(err)
 	}
@@ -123,31 +119,23 @@ func damaged(cause error) error {
 	return fmt.Errorf("damaged, and treated as missing: %w: %w", cause, ErrAbsent)
 }
 
-// appendPlain appends a zstd frame of uncompressed blocks (RFC 8878, section 3.1.1). The encoder has no such level.
-func appendPlain(out, text []byte) []byte {
-	const (
-		frameStart = "\x28\xb5\x2f\xfd\xa0" // the magic number; a single segment, whose size follows in four bytes
-		maxBlock   = 128 << 10
-	)
-	out = binary.LittleEndian.AppendUint32(append(out, frameStart...), uint32(len(text)))
-	for last := false; !last; {
-		n := min(len(text), maxBlock)
-		head := n << 3
-		if last = n == len(text); last {
-			head |= 1
-		}
-		out = append(out, byte(head), byte(head>>8), byte(head>>16))
-		out, text = append(out, text[:n]...), text[n:]
-	}
-	return out
-}
+// zstdMagic begins the texts that releases up to 0.8 have stored. An S2 block cannot begin so: its first element would
+// be a copy.
+const zstdMagic = "\x28\xb5\x2f\xfd"
 
-// newEncoder returns an encoder for whole texts. It starts no goroutine.
-func newEncoder() *zstd.Encoder {
-	enc, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
-		zstd.WithWindowSize(MaxText), zstd.WithEncoderCRC(false), zstd.WithLowerEncoderMem(true))
-	if err != nil {
-		panic(err) // impossible: the options are constant
+// unpack decodes a text. It allocates at most size bytes for it.
+func unpack(packed []byte, size int) ([]byte, error) {
+	if !bytes.HasPrefix(packed, []byte(zstdMagic)) {
+		if n, err := s2.DecodedLen(packed); err != nil || n != size {
+			return nil, s2.ErrCorrupt
+		}
+		return s2.Decode(make([]byte, size), packed)
 	}
-	return enc
+	dec, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
+		zstd.WithDecoderMaxMemory(MaxText), zstd.WithDecodeAllCapLimit(true))
+	if err != nil {
+		return nil, err
+	}
+	defer dec.Close()
+	return dec.DecodeAll(packed, make([]byte, 0, size))
 }

@@ -114,25 +114,39 @@ func (t *FreshTexts) Drop(texts []Text) {
 	}
 }
 
-// rushFiles is how many new files within Delay are a rush.
-const rushFiles = 256
+const (
+	rushFiles = 256     // new files within Delay that are a rush
+	shortText = 2 << 10 // bytes of a text that costs less to pack than to open again
+)
 
-// A BulkDetector detects that many new files arrive, as in a first sync. Packing their texts would slow that down. The
-// zero value is ready for use.
+// A BulkDetector detects that many new files arrive, as in a first sync. Packing all their texts would slow that down.
+// The zero value is ready for use.
 type BulkDetector struct {
 	since time.Time // when files began to count
 	files int
 	until time.Time
+	long  int64 // bytes of the long texts that Admit has seen, since the count began that has led to a rush
 }
 
 // Add counts new files.
 func (r *BulkDetector) Add(files int, now time.Time) {
 	if now.Sub(r.since) > Delay {
-		r.since, r.files = now, 0
+		if r.since, r.files = now, 0; r.Lasts(now) == 0 {
+			r.long = 0
+		}
 	}
-	if r.files += files; r.files > rushFiles {
+	if r.files += files; files > 0 && r.files > rushFiles {
 		r.until = now.Add(Delay)
 	}
+}
+
+// Admit reports whether the text of a new file is to be stored from memory. In a rush, that holds for short texts and
+// for the first long ones. The others are read after it.
+func (r *BulkDetector) Admit(size int, now time.Time) bool {
+	if r.Add(0, now); size > shortText {
+		r.long += int64(size)
+	}
+	return size <= shortText || r.long <= crowdedBytes+MaxText || r.Lasts(now) == 0
 }
 
 // Lasts returns for how long the rush lasts if no more files arrive; 0 if there is none.

@@ -40,3 +40,17 @@ func TestSteadyArrivalsAreNoRush(t *testing.T) {
 		t.Errorf("got a rush of %v, want %v", r.Lasts(now), Delay)
 	}
 }
+
+func TestEachRushAdmitsItsFirstLongTexts(t *testing.T) {
+	var r BulkDetector
+	now := time.Now()
+	for range 2 {
+		r.Add(rushFiles+1, now)
+		for i := range 2 * crowdedBytes / MaxText {
+			if got, want := r.Admit(MaxText, now), i <= crowdedBytes/MaxText; got != want || !r.Admit(shortText, now) {
+				t.Errorf("long text %d: got %v, want %v, and each short one", i, got, want)
+			}
+		}
+		now = now.Add(2 * Delay)
+	}
+}

@@ -3,8 +3,8 @@
 // A merge needs the base: the version from which both sides were made. So a node keeps the content of each small text
 // file from the moment in which it is synced. Most contents pass through memory anyway, and the others are read at
 // once. They are packed into the store (package basestore) a moment later. After the start, the node reads those that
-// the store lacks, the most recently changed last. Only a rush of new files, such as a first sync, makes packing and
-// reading wait. A node that runs only for a moment stores the rest before it exits (finish.go).
+// the store lacks, the most recently changed last. In a rush of new files, such as a first sync, long texts are read
+// when it is over. A node that runs only for a moment stores the rest before it exits (finish.go).
 //
 // A path's record lists its earlier versions, among which the base of a change is found (versions.go).
 package mergebase
@@ -68,10 +68,11 @@ type Manager struct {
 	awaited int                  // callers of Await: nothing is postponed for them
 	fresh   basestore.FreshTexts // in memory, and not in the store yet
 	rush    basestore.BulkDetector
-	queue   pathset.Set      // paths whose contents may have to be read and kept
-	listing bool             // list runs, or has run
-	listed  []string         // the paths that list has found, in the order to keep them
-	noTexts map[[8]byte]bool // contents that are not text, which no node keeps, by the start of their hashes
+	queue   pathset.Set // paths whose contents may have to be read and kept
+	listing bool        // list runs, or has run
+	listed  []string    // the paths that list has found, in the order to keep them
+
+	noTexts, olderNoTexts map[[8]byte]bool // contents that are not text, by the start of their hashes
 
 	completeAt merkle.Hash // the root of the tree for which an earlier pass has stored all bases, or zero
 
@@ -97,7 +98,9 @@ func (k *Manager) Enabled() bool { return k.enabled && k.host.HasMembers() }
 func (k *Manager) IsQueued(path string) bool { return k.queue.Has(path) }
 
 // IsBinary reports whether a content was found not to be text.
-func (k *Manager) IsBinary(content merkle.Hash) bool { return k.noTexts[[8]byte(content[:])] }
+func (k *Manager) IsBinary(content merkle.Hash) bool {
+	return k.noTexts[[8]byte(content[:])] || k.olderNoTexts[[8]byte(content[:])]
+}
 
 // InMemory returns a text that is not in the store yet, or nil.
 func (k *Manager) InMemory(content merkle.Hash) []byte { return k.fresh.Get(content) }
@@ -138,7 +141,8 @@ func (k *Manager) Shrink() {
 
 // Limits of one step of the work.
 const (
-	FilesPerStep = 64      // files read or packed at a time
+	FilesPerStep = 64      // files read at a time
+	textsPerStep = 1024    // texts packed at a time
 	keepBytes    = 1 << 20 // bytes read or packed at a time
 	keptBases    = 2       // how many of the newest versions in the history are searched for a base
 )
@@ -177,20 +181,17 @@ func (k *Manager) isNewText(path string, h merkle.Hash, data []byte) bool {
 	if !k.Enabled() || !k.wants(path) || len(data) == 0 || len(data) > basestore.MaxText || k.fresh.Full() || k.fresh.Use(path, h) {
 		return false
 	}
-	if !k.Urgent && k.fresh.Crowded() && k.rush.Lasts(time.Now()) > 0 && !k.tree.Get(path).Live() {
-		return false // nothing is packed during a rush, so the new file is read after it
-	}
 	if textmerge.Check(data) != nil {
 		k.noteNoText(h)
 		return false
 	}
-	return true
+	return k.Urgent || k.rush.Admit(len(data), time.Now()) || k.tree.Get(path).Live()
 }
 
 // noteNoText remembers that a content is no text.
 func (k *Manager) noteNoText(h merkle.Hash) {
 	if len(k.noTexts) >= basestore.DefaultMaxTexts {
-		clear(k.noTexts) // a conflict may then try a merge that fails
+		k.olderNoTexts, k.noTexts = k.noTexts, make(map[[8]byte]bool) // a conflict may then try a merge that fails
 	}
 	k.noTexts[[8]byte(h[:])] = true
 }
@@ -234,10 +235,10 @@ func (k *Manager) StartNextJob(now time.Time) {
 	switch {
 	case unkept > 0 && rush <= 0 && !k.fresh.Crowded():
 		k.read(k.nextFiles(false))
-	case rush > 0 && !(k.Urgent && k.fresh.Len() > 0 && young <= 0): // a pass would have to read them again
+	case k.fresh.Len() > 0 && young <= 0 && (rush <= 0 || k.Urgent || k.fresh.Crowded()):
+		k.pack(k.fresh.Take(textsPerStep, keepBytes, now, k.mayNeedBase), nil)
+	case rush > 0:
 		k.loop.WakeIn(rush)
-	case k.fresh.Len() > 0 && young <= 0:
-		k.pack(k.fresh.Take(FilesPerStep, keepBytes, now, k.mayNeedBase), nil)
 	case !unlisted || !k.catalog.Scanned() || k.awaited == 0 && k.host.Serving(now): // do not slow a first sync down
 		k.loop.WakeIn(cmp.Or(young, basestore.Delay))
 	case !k.listing:
@@ -278,10 +279,6 @@ func (k *Manager) read(files []file) {
 // pack starts a worker that stores texts, and the contents of those files that are text.
 func (k *Manager) pack(texts []basestore.Text, files []file) {
 	k.working = true
-	put := k.Store.Put
-	if k.awaited > 0 || k.Urgent {
-		put = k.Store.PutFast
-	}
 	k.loop.Go(func() {
 		all, end := slices.Clone(texts), k.folder.Turn.Last()
 		for i, data := range k.readTexts(files) {
@@ -289,7 +286,7 @@ func (k *Manager) pack(texts []basestore.Text, files []file) {
 				all = append(all, basestore.Text{Hash: files[i].content, Data: data})
 			}
 		}
-		err := put(all)
+		err := k.Store.Put(all)
 		end()
 		k.loop.Post(func() {
 			if k.working = false; err != nil {
@@ -347,8 +344,8 @@ func (k *Manager) nextFiles(listed bool) (files []file) {
 	size := int64(0)
 	take := func(path string) bool {
 		e := k.tree.Get(path)
-		if mayBeBase(e) && k.wants(path) && k.catalog.CurrentDisk(path).Kind == merkle.File && !k.host.Changed(path) &&
-			!k.fresh.Use(path, e.Content) {
+		if mayBeBase(e) && k.wants(path) && !k.IsBinary(e.Content) && k.catalog.CurrentDisk(path).Kind == merkle.File &&
+			!k.host.Changed(path) && !k.fresh.Use(path, e.Content) {
 			files = append(files, file{path, e.Content, e.Size})
 			size += e.Size
 		}

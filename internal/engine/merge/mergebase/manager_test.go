@@ -82,6 +82,35 @@ func TestRushKeepsFewNewTextsInMemory(t *testing.T) {
 	}
 }
 
+func TestShortTextsAreStoredDuringARush(t *testing.T) {
+	f := fixture.New(t)
+	k := New(true, f.Folder, f.History, f.Catalog, f.Loop, fakeHost{}, f.Log)
+	defer k.Close()
+	k.CountNew(1000, time.Now().Add(time.Hour))
+	text, last := bytes.Repeat([]byte("line\n"), 400), merkle.Hash{}
+	for i := range 5000 {
+		last = merkle.Hash{1, byte(i), byte(i >> 8)}
+		k.Keep(fmt.Sprint("new", i), last, text)
+	}
+	if k.InMemory(last) == nil {
+		t.Fatal("the last text is left to be read")
+	}
+	f.EachTurn(k.StartNextJob)
+	f.Until(func() bool { return k.Store.Has(merkle.Hash{1}) })
+}
+
+func TestKnownBinariesAreNotRead(t *testing.T) {
+	f := fixture.New(t)
+	k := New(true, f.Folder, f.History, f.Catalog, f.Loop, fakeHost{}, f.Log)
+	k.Keep("binary", f.Sync("binary", "\x00").Content, []byte{0})
+	for i := range basestore.DefaultMaxTexts {
+		k.noteNoText(merkle.Hash{1, byte(i), byte(i >> 8)})
+	}
+	if k.listed = []string{"binary"}; len(k.nextFiles(true)) > 0 {
+		t.Error("a file that is known to be no text is read again")
+	}
+}
+
 // A servingHost is sending files to a peer all the time.
 type servingHost struct{ fakeHost }
 
