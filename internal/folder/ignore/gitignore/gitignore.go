@@ -38,6 +38,8 @@ type Layer struct {
 	trees    *worktree.Set
 	spares   ignore.ExemptFunc
 	top      *directory
+	last     *directory // the result of at for lastDir, or nil: most paths come in the order of their directories
+	lastDir  string
 }
 
 // New returns a Layer. own and git return the .resonateignore and the .gitignore of a directory, or nil. They are asked
@@ -65,6 +67,13 @@ type directory struct {
 
 // at returns a directory, which it loads if necessary.
 func (l *Layer) at(dir string) *directory {
+	if l.last == nil || dir != l.lastDir {
+		l.last, l.lastDir = l.find(dir), dir
+	}
+	return l.last
+}
+
+func (l *Layer) find(dir string) *directory {
 	if dir == "" {
 		if l.top == nil {
 			l.top = l.load("", &directory{included: l.ByDefault})
@@ -72,7 +81,7 @@ func (l *Layer) at(dir string) *directory {
 		return l.top
 	}
 	parent, name := merkle.SplitPath(dir)
-	above := l.at(parent)
+	above := l.find(parent)
 	if above.inGitDir {
 		return above
 	}
@@ -139,7 +148,7 @@ func (l *Layer) Rule(path string, isDir bool) *ignore.Rule {
 	d := l.at(dir)
 	by := l.excludes(d, path, isDir)
 	if by == nil {
-		if appfiles.OwnersOf(name) != nil && d.tracks(path, isDir) {
+		if (d.tree != nil || d.others != nil) && appfiles.OwnersOf(name) != nil && d.tracks(path, isDir) {
 			return &trackedRule // else it would share the rule of the file that it is named after
 		}
 		return nil
@@ -232,7 +241,7 @@ func (l *Layer) Refresh(dir string, recorded func(path string) bool) (changed bo
 
 // Forget drops what is cached of dir and of everything below it.
 func (l *Layer) Forget(dir string) {
-	if dir == "" {
+	if l.last = nil; dir == "" {
 		l.top = nil
 	}
 	for d := l.top; d != nil; {
