@@ -25,6 +25,7 @@ type outbox struct {
 	seq          uint64
 	unacked      map[uint64]unacked
 	inlineBytes  int       // bytes in unacked
+	filledAt     time.Time // when they last reached maxInline
 	lastAck      time.Time // when the peer last acknowledged something
 	lastSent     time.Time // when something was last announced
 	stuck        int       // extra announcements allowed in unacked, because the peer is stuck

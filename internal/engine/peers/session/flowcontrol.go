@@ -231,10 +231,15 @@ func (p *Peer) Congested() bool { return p.conn.Queued() >= maxQueued }
 // AckTime is how long a peer may acknowledge nothing and still count as keeping up.
 const AckTime = 200 * time.Millisecond
 
-// full reports whether a peer has its limit of small files in flight, and is still acknowledging them. It is then
-// better to wait for the peer than to make it fetch.
+// fullTime is how long a peer may take to make room for more small files. It flushes them before it acknowledges any,
+// which takes a slow disk a second.
+const fullTime = 2 * time.Second
+
+// full reports whether a peer has its limit of small files in flight, and is not stuck. It is then better to wait for
+// the peer: otherwise it would hear of all other files at once, and fetch and apply them one by one.
 func (p *Peer) full() bool {
-	return p.inlineBytes >= maxInline && !p.Indirect && time.Since(p.lastAck) < AckTime
+	keepsUp := time.Since(p.filledAt) < fullTime || time.Since(p.lastAck) < AckTime
+	return p.inlineBytes >= maxInline && !p.Indirect && keepsUp
 }
 
 // hasFastLine reports whether the line carries the limit of small files within a second.

@@ -109,6 +109,9 @@ func (o *sendBatch) addVersion(path string, inline bool) *syncproto.Announcement
 
 // count counts bytes of contents that were added to a round.
 func (o *sendBatch) count(bytes int) {
+	if o.p.inlineBytes < maxInline && o.p.inlineBytes+bytes >= maxInline {
+		o.p.filledAt = time.Now()
+	}
 	o.p.inlineBytes += bytes
 	o.room -= bytes
 	o.bytes += bytes
