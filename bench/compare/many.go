@@ -91,9 +91,6 @@ func oneDirectory(ctx context.Context, s *series, p *pair) error {
 	if err := s.syncOnce(ctx, p, title, false); err != nil || s.o.brief {
 		return err
 	}
-	if err := p.waitIdle(ctx); err != nil {
-		return err
-	}
 	return editAmong(ctx, s, p, title)
 }
 

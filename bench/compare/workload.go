@@ -215,18 +215,25 @@ func (s *series) step(ctx context.Context, p *pair, row string, bytes bool, act 
 
 // stepResult is like step, and also returns the result.
 func (s *series) stepResult(ctx context.Context, p *pair, row string, bytes bool, act func() error, want ...condition) (result, error) {
+	before := p.procs.past + p.procs.cpu()
 	r, err := s.measure(ctx, p, row, bytes, act, want...)
 	if err != nil {
 		return r, err
 	}
-	return r, p.waitIdle(ctx)
+	if !strings.HasSuffix(row, firstSync) || r.cpu == 0 || p.tool.ability < keepsTwo {
+		return r, p.waitIdle(ctx)
+	}
+	// A tool may postpone work until the transfer has been over for a while.
+	err = errors.Join(pauseFor(ctx, s.size.leadIn), p.waitIdle(ctx))
+	s.report.add(row+", CPU until rest, s", p.tool.name, (p.procs.past + p.procs.cpu() - before).Seconds())
+	return r, err
 }
 
-// syncOnce measures the first sync of folder a. It does not wait until the tool is idle.
+// syncOnce measures the first sync of folder a.
 func (s *series) syncOnce(ctx context.Context, p *pair, title string, bytes bool) error {
 	want, err := mirrored(p.a, p.b)
 	if err == nil {
-		_, err = s.measure(ctx, p, title+firstSync, bytes, func() error { return p.begin(ctx) }, want...)
+		err = s.step(ctx, p, title+firstSync, bytes, func() error { return p.begin(ctx) }, want...)
 	}
 	return err
 }
@@ -301,9 +308,6 @@ func sourceTree(ctx context.Context, s *series, p *pair) error {
 		return err
 	}
 	if err := s.syncOnce(ctx, p, "Sources of Go", true); err != nil || p.tool.ability < updates || s.o.brief {
-		return err
-	}
-	if err := p.waitIdle(ctx); err != nil {
 		return err
 	}
 	return edits(ctx, s, p)
