@@ -66,3 +66,7 @@ func raiseLoopback() error {
 	}
 	return nil
 }
+
+// readUnseen opens a file without changing its access time. Otherwise the comparison of the folders would look like a
+// user who has every file in an editor.
+const readUnseen = os.O_RDONLY | unix.O_NOATIME

@@ -5,6 +5,7 @@ package main
 import (
 	"context"
 	"errors"
+	"os"
 	"os/exec"
 	"time"
 )
@@ -20,3 +21,6 @@ func delayedDevices(_, _ string, _ time.Duration) (func() error, error) {
 }
 
 func raiseLoopback() error { return nil }
+
+// readUnseen opens a file for reading. Only Linux can leave its access time alone.
+const readUnseen = os.O_RDONLY

@@ -157,12 +157,12 @@ func compare(a, b string) (string, error) {
 
 // sameBytes reports whether both files can be read and are equal.
 func sameBytes(a, b string, buffers [2][]byte) bool {
-	f, err := os.Open(a)
+	f, err := os.OpenFile(a, readUnseen, 0)
 	if err != nil {
 		return false
 	}
 	defer f.Close()
-	g, err := os.Open(b)
+	g, err := os.OpenFile(b, readUnseen, 0)
 	if err != nil {
 		return false
 	}
