@@ -24,7 +24,7 @@ func checkCommand() command {
 		name:     "check",
 		operands: "[-read] [-repair] [-json]",
 		short:    "compare the folder with resonate's index of it",
-		page:     "advanced/history",
+		page:     "history",
 		example:  "resonate check -read",
 		long: `Exits with 1 if there are differences. It changes nothing without -repair. A running folder keeps
 syncing meanwhile.`,

@@ -26,7 +26,7 @@ func conflictsCommand() command {
 		verbs:    []string{"list", "show", "diff", "resolve"},
 		alone:    true,
 		short:    "list and resolve conflicts",
-		page:     "advanced/conflicts",
+		page:     "conflicts",
 		example:  "resonate conflicts resolve report.txt -keep both",
 		long: `If two machines change a file and the changes cannot be merged, one version is saved beside it as a
 conflict copy. "show" and "diff" compare the versions. "resolve" settles the conflict on all machines, and moves

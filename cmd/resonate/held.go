@@ -24,7 +24,7 @@ func heldCommand() command {
 		verbs:    []string{"list", "approve", "revert"},
 		alone:    true,
 		short:    "list, approve or revert changes that need approval",
-		page:     "advanced/history",
+		page:     "history",
 		example:  "resonate held revert photos",
 		long: `resonate does not send changes that may be an accident, such as deleting most of the folder. "approve"
 sends them. "revert" gets the previous files back from another machine. Without paths, both apply to all held changes.`,

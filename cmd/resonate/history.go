@@ -21,7 +21,7 @@ func historyCommand() command {
 		verbs:    []string{"list"},
 		alone:    true,
 		short:    "list earlier versions of all files, or of PATH",
-		page:     "advanced/history",
+		page:     "history",
 		example:  "resonate history report.txt",
 		long: `Each machine keeps the files that resonate has replaced or deleted there. To get a version back, give
 its time to resonate restore -at. For a file named list, run resonate history list list.`,

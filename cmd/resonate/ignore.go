@@ -24,7 +24,7 @@ func ignoreCommand() command {
 		operands: "[list|add|remove] [PATTERN...] [-remove] [-json]",
 		verbs:    []string{"list", "add", "remove"},
 		short:    "list, add or remove this machine's ignore patterns",
-		page:     "advanced/ignore",
+		page:     "ignore",
 		example:  "resonate ignore '*.iso' ./private",
 		long: `Files that match a pattern are neither sent nor received here, and nothing is deleted. Patterns have
 gitignore's syntax. To ignore files on all machines, write the patterns to a .resonateignore file instead.

@@ -21,7 +21,7 @@ func lostCommand() command {
 		verbs:    []string{"list", "accept"},
 		alone:    true,
 		short:    "list or give up versions whose content no machine has",
-		page:     "advanced/history",
+		page:     "history",
 		example:  "resonate lost accept plan.odt",
 		long: `A version is lost if every member has answered that it lacks the content. After "accept", all machines
 keep the last good version of each file. A file that has none is deleted. Without paths, it applies to all lost

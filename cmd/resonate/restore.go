@@ -21,7 +21,7 @@ func restoreCommand() command {
 		operands: "PATH... [-at TIME] [-json]",
 		alone:    true,
 		short:    "restore an earlier version of PATH",
-		page:     "advanced/history",
+		page:     "history",
 		example: `resonate restore report.txt
 resonate restore . -at "2026-12-21 18:00"`,
 		long: `Undoes the last change or deletion of a file, or the last deletion in a directory. Run it again to undo
