@@ -191,9 +191,6 @@ func (p *pass) predictAll() {
 	for _, r := range p.rows {
 		for i, s := range p.sides {
 			r.at[i].reserved = r.parent != nil && r.parent.at[i].reserved || r.at[i].Ignored && !s.ignores(r, nil)
-			if s.Mode == modeSend && r.at[i].Edited && r.at[i].Held == "" { // as in catalog.Catalog.Stamped
-				s.peer.views.PeerSeen = s.views.Seen.With(s.Node.ID, s.Node.Stamp)
-			}
 		}
 	}
 	p.followMoves()

@@ -92,6 +92,8 @@ func (s *side) take(r *row, f reconcile.Facts) {
 	me, theirs := &r.at[s.index], f.Incoming.Entry
 	f.Incoming.Unmerged = true // resolve has tried
 	switch step := reconcile.Next(f); {
+	case f.LocalState.DeletedEverywhere && theirs.Live() && s.peer.Mode == modeSend:
+		r.markUnknown(afterRestore) // what such a node has seen grows during the pass, so its old file may count as new
 	case step.Do == reconcile.DoDrop, step.Do == reconcile.DoSkip, step.For == reconcile.ForApproval:
 	case step.Do == reconcile.DoRefuse:
 		me.blocked = "a newer version of resonate created it"
