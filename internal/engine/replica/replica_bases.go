@@ -1,23 +1,18 @@
 package replica
 
 import (
-	"slices"
 	"time"
 
 	"resonate/internal/engine/merge/basestore"
-	"resonate/merkle"
+	"resonate/internal/engine/state/pathview"
 )
 
 // A basesHost is a replica as package mergebase needs it.
 type basesHost struct{ r *Replica }
 
-func (h basesHost) HasMembers() bool         { return len(h.r.members) > 0 }
-func (h basesHost) HasPeers() bool           { return len(h.r.peers) > 0 }
-func (h basesHost) Changed(path string) bool { return h.r.at(path).is(changedHere | onHold) }
-
-func (h basesHost) Receiving(path string, content merkle.Hash) bool {
-	return slices.ContainsFunc(h.r.at(path).incoming, func(in *incoming) bool { return in.theirs.Content == content })
-}
+func (h basesHost) HasMembers() bool     { return len(h.r.members) > 0 }
+func (h basesHost) HasPeers() bool       { return len(h.r.peers) > 0 }
+func (h basesHost) Paths() pathview.View { return &h.r.paths }
 
 // Serving reports whether a peer is working through announcements, and may be fetching, or is about to ask for them. A
 // stuck peer does not count.

@@ -24,6 +24,7 @@ import (
 	"resonate/internal/engine/state/catalog"
 	"resonate/internal/engine/state/loop"
 	"resonate/internal/engine/state/pathset"
+	"resonate/internal/engine/state/pathview"
 	"resonate/internal/folder"
 	"resonate/internal/folder/historydir"
 	"resonate/internal/reconcile"
@@ -33,16 +34,13 @@ import (
 
 // A Host is what a Manager needs of its replica. All methods are called on the loop.
 type Host interface {
+	pathview.Source
 	// HasMembers reports whether the node knows other members.
 	HasMembers() bool
 	// HasPeers reports whether one of them is connected.
 	HasPeers() bool
 	// Serving reports whether a peer may be fetching contents from this node.
 	Serving(now time.Time) bool
-	// Changed reports whether the file at path is known to differ from its synced version.
-	Changed(path string) bool
-	// Receiving reports whether a version of path with this content is on its way in.
-	Receiving(path string, content merkle.Hash) bool
 }
 
 // A Manager keeps the merge bases of one folder. It belongs to the replica's loop, except where a method says
@@ -259,7 +257,7 @@ func (k *Manager) mayNeedBase(path string, content merkle.Hash) bool {
 	if rec := k.catalog.Record(path); rec != nil && slices.ContainsFunc(rec.Before(), has) {
 		return true
 	}
-	return k.host.Receiving(path, content)
+	return slices.ContainsFunc(k.host.Paths().Versions(path), func(e *merkle.Entry) bool { return e.Content == content })
 }
 
 // read starts a worker that reads newly synced files into memory.
@@ -345,7 +343,7 @@ func (k *Manager) nextFiles(listed bool) (files []file) {
 	take := func(path string) bool {
 		e := k.tree.Get(path)
 		if mayBeBase(e) && k.wants(path) && !k.IsBinary(e.Content) && k.catalog.CurrentDisk(path).Kind == merkle.File &&
-			!k.host.Changed(path) && !k.fresh.Use(path, e.Content) {
+			!k.host.Paths().Flags(path).Any(pathview.Changed|pathview.Held) && !k.fresh.Use(path, e.Content) {
 			files = append(files, file{path, e.Content, e.Size})
 			size += e.Size
 		}

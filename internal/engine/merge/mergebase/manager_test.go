@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"resonate/internal/engine/merge/basestore"
+	"resonate/internal/engine/state/pathview"
 	"resonate/internal/test/fixture"
 	"resonate/merkle"
 )
@@ -18,7 +19,12 @@ type fakeHost struct{ Host }
 
 func (fakeHost) HasMembers() bool       { return true }
 func (fakeHost) Serving(time.Time) bool { return false }
-func (fakeHost) Changed(string) bool    { return false }
+func (fakeHost) Paths() pathview.View   { return idlePaths{} }
+
+// idlePaths is a path table without work.
+type idlePaths struct{ pathview.View }
+
+func (idlePaths) Flags(string) pathview.Flags { return 0 }
 
 func TestTextsOfTheFolderAreKept(t *testing.T) {
 	f := fixture.New(t)
