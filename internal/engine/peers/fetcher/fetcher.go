@@ -95,12 +95,12 @@ type Want struct {
 	lacking []merkle.NodeID      // the peers that have searched for the content in vain
 
 	// Failed fetches: all, those since a new supplier announced the version, and those since a peer connected.
-	failures, sinceSupplier, sinceJoin int32
+	failures, failuresSinceSupplier, failuresSinceJoin int32
 
-	state    State
-	listed   bool // between Add and Remove
-	viaRelay bool
-	urgent   bool
+	state        State
+	listed       bool // between Add and Remove
+	awaitedRelay bool
+	urgent       bool
 }
 
 // A State says what is being done for a Want. It returns to Idle when the result is collected.

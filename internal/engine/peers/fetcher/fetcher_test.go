@@ -18,20 +18,20 @@ import (
 	"resonate/merkle"
 )
 
-// A rig is a table whose peers take jobs, and never work on them.
-type rig struct {
+// A testTable is a table whose peers take jobs, and never work on them.
+type testTable struct {
 	*fixture.Fixture
 	*Table
 }
 
-func newRig(t *testing.T) rig {
+func newTestTable(t *testing.T) testTable {
 	f := fixture.New(t)
 	tmp := tempfiles.New(f.Folder, f.History, f.Loop, nil)
 	noList := func(string) (merkle.BlockList, error) { return nil, os.ErrNotExist }
 	receiver := transfer.NewReceiver(t.Context(), transfer.Options{Folder: f.Folder, History: f.History, Post: f.Loop.Post, Blocks: noList})
 	f.Loop.Go(receiver.WriteSmall)
 	t.Cleanup(receiver.Close)
-	return rig{f, New(Config{
+	return testTable{f, New(Config{
 		Folder: f.Folder, Catalog: f.Catalog, Loop: f.Loop, Temps: tmp, Receiver: receiver, Contents: contents.New(f.Catalog, 1<<20),
 		Unstorable: unstorable.New(f.Folder, f.Catalog, tmp, nil), Waiting: postponed.New(f.Folder, &f.Catalog.Tree, f.Log),
 		Parts: transfer.NewParts(f.Folder.Root, tmp.RemoveOrRetry), History: f.History,
@@ -39,13 +39,13 @@ func newRig(t *testing.T) rig {
 	})}
 }
 
-func (r rig) connect(id byte) *session.Peer {
+func (r testTable) connect(id byte) *session.Peer {
 	p := &session.Peer{ID: merkle.NodeID{id}, Source: transfer.NewSource(transfer.Link{})}
 	r.c.Peers[p.ID] = p
 	return p
 }
 
-func (r rig) want(path, content string) *Want {
+func (r testTable) want(path, content string) *Want {
 	w := new(Want)
 	r.Add(w, path, fixture.File(content, merkle.NodeID{1}, 1))
 	return w
@@ -55,7 +55,7 @@ func from(peers ...*session.Peer) Request {
 	return Request{Announcers: peers, Suppliers: peers, Names: []string{"f"}, Since: time.Now()}
 }
 
-func (r rig) fetch(w *Want, req Request) (err error) {
+func (r testTable) fetch(w *Want, req Request) (err error) {
 	r.Do(func() {
 		var p Plan
 		if p, err = r.Choose(w, req, time.Now()); err == nil {
@@ -65,7 +65,7 @@ func (r rig) fetch(w *Want, req Request) (err error) {
 	return err
 }
 
-func (r rig) nextResult() (res Result) {
+func (r testTable) nextResult() (res Result) {
 	r.Until(func() bool {
 		for res = range r.Results() {
 			return true
@@ -78,8 +78,8 @@ func (r rig) nextResult() (res Result) {
 // severalBlocks is a content that may have more than one block.
 var severalBlocks = strings.Repeat("y", merkle.MinBlock+1)
 
-func TestOrderOfSources(t *testing.T) {
-	r := newRig(t)
+func TestChoosePicksTheCheapestSource(t *testing.T) {
+	r := newTestTable(t)
 	p, data, large := r.connect(1), []byte("text"), strings.Repeat("x", contents.MinSize)
 	r.Sync("twin", large)
 	for _, row := range []struct {
@@ -103,8 +103,8 @@ func TestOrderOfSources(t *testing.T) {
 	}
 }
 
-func TestOneDownloadForEachContent(t *testing.T) {
-	r := newRig(t)
+func TestContentIsDownloadedOnceForSeveralPaths(t *testing.T) {
+	r := newTestTable(t)
 	req, old, renamed := from(r.connect(1)), r.want("old", severalBlocks), r.want("new", severalBlocks)
 	if err := r.fetch(old, req); err != nil {
 		t.Fatal(err)
@@ -134,7 +134,7 @@ func TestOneDownloadForEachContent(t *testing.T) {
 }
 
 func TestRemovedWantLeavesNoFile(t *testing.T) {
-	r := newRig(t)
+	r := newTestTable(t)
 	w := r.want("f", "text")
 	w.Data = []byte("text")
 	if err := r.fetch(w, from()); err != nil {
@@ -152,7 +152,7 @@ func TestRemovedWantLeavesNoFile(t *testing.T) {
 }
 
 func TestSearchFindsASmallFileUnderAnotherName(t *testing.T) {
-	r := newRig(t)
+	r := newTestTable(t)
 	r.Sync("other", "text")
 	w := r.want("f", "text")
 	r.Do(func() { r.Search(w, time.Now()) })
@@ -166,7 +166,7 @@ func TestSearchFindsASmallFileUnderAnotherName(t *testing.T) {
 }
 
 func TestOthersAreAskedAfterTheSupplier(t *testing.T) {
-	r := newRig(t)
+	r := newTestTable(t)
 	r.connect(1)
 	r.connect(2)
 	req, w := from(r.connect(3)), r.want("f", "text")
@@ -185,7 +185,7 @@ func TestOthersAreAskedAfterTheSupplier(t *testing.T) {
 }
 
 func TestIndirectPeerIsAskedLate(t *testing.T) {
-	r := newRig(t)
+	r := newTestTable(t)
 	p, w := r.connect(1), r.want("f", "text")
 	p.Indirect = true
 	req := from(p)
@@ -201,12 +201,12 @@ func TestIndirectPeerIsAskedLate(t *testing.T) {
 	}
 }
 
-func TestRetryAfter(t *testing.T) {
+func TestRetryDelayGrowsWithFailuresAndTimeMissed(t *testing.T) {
 	for _, row := range []struct {
 		tries        int32
 		missed, want time.Duration
 	}{{1, 0, 40 * time.Millisecond}, {7, 3 * time.Second, time.Second}, {20, 40 * time.Second, 5 * time.Second}, {99, time.Hour, time.Minute}} {
-		if got := (&Want{sinceJoin: row.tries}).RetryAfter(row.missed); got != row.want {
+		if got := (&Want{failuresSinceJoin: row.tries}).RetryAfter(row.missed); got != row.want {
 			t.Errorf("after %d tries in %v: got %v, want %v", row.tries, row.missed, got, row.want)
 		}
 	}

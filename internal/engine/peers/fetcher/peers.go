@@ -15,10 +15,6 @@ const AnnouncerTries = 3
 
 func (t *Table) isConnected(p *session.Peer) bool { return t.c.Peers[p.ID] == p }
 
-func (t *Table) anyConnected(peers []*session.Peer) bool {
-	return slices.ContainsFunc(peers, t.isConnected)
-}
-
 func isDirect(p *session.Peer) bool { return !p.Indirect }
 
 // peersFor returns the suppliers of a version. Without any, it returns its other announcers, which may have got the
@@ -28,7 +24,7 @@ func (t *Table) peersFor(w *Want, req Request, try int) []*session.Peer {
 	if len(peers) == 0 {
 		peers = t.Rank(req.Announcers)
 	}
-	if len(peers) > 0 && w.sinceSupplier <= AnnouncerTries || len(t.c.Peers) == 0 {
+	if len(peers) > 0 && w.failuresSinceSupplier <= AnnouncerTries || len(t.c.Peers) == 0 {
 		return peers
 	}
 	all := t.LikelyPeers()
@@ -75,7 +71,7 @@ func trueLast(a, b bool) int {
 }
 
 // SupplierAdded makes the suppliers be asked first again, since there is a new one.
-func (w *Want) SupplierAdded() { w.sinceSupplier = 0 }
+func (w *Want) SupplierAdded() { w.failuresSinceSupplier = 0 }
 
 // UseSuppliers lets a running download use the suppliers that have announced the version since it began.
 func (t *Table) UseSuppliers(w *Want, suppliers []*session.Peer) {
@@ -88,12 +84,12 @@ func (t *Table) UseSuppliers(w *Want, suppliers []*session.Peer) {
 
 // PeerJoined is called when a peer has connected, which may have got the content while it was away.
 func (w *Want) PeerJoined(id merkle.NodeID) {
-	w.sinceJoin = 0
+	w.failuresSinceJoin = 0
 	w.forgetAnswer(id)
 }
 
 // AskedAll reports whether so many fetches have failed that each connected peer has had its turn.
-func (t *Table) AskedAll(w *Want) bool { return int(w.sinceJoin) > len(t.c.Peers) }
+func (t *Table) AskedAll(w *Want) bool { return int(w.failuresSinceJoin) > len(t.c.Peers) }
 
 // With sites, a node prefers to fetch from a peer that it exchanges changes with directly (see package session). It
 // fetches from an indirect peer when nearer peers have brought nothing for fetchAfter, plus the time that the file
@@ -123,7 +119,7 @@ func (t *Table) Arrived(announcers []*session.Peer) {
 }
 
 // AwaitsRelay reports whether w has waited for a nearer peer, and its fetch has not begun since.
-func (w *Want) AwaitsRelay() bool { return w.viaRelay }
+func (w *Want) AwaitsRelay() bool { return w.awaitedRelay }
 
 // Prioritize records that a caller waits for the content, so that any peer will do.
 func (w *Want) Prioritize() { w.urgent = true }

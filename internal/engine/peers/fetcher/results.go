@@ -127,12 +127,12 @@ func (t *Table) endDownload(w *Want) {
 
 func (w *Want) countFailure() {
 	w.failures++
-	w.sinceSupplier++
-	w.sinceJoin++
+	w.failuresSinceSupplier++
+	w.failuresSinceJoin++
 }
 
 // RetryAfter returns the pause before a content that has been missed for some time is asked for again. No peer
 // announces a file that its user moved away and back, so the pause stays a small part of that time.
 func (w *Want) RetryAfter(missed time.Duration) time.Duration {
-	return min(20*time.Millisecond<<min(w.sinceJoin, 12), max(time.Second, missed/8), time.Minute)
+	return min(20*time.Millisecond<<min(w.failuresSinceJoin, 12), max(time.Second, missed/8), time.Minute)
 }

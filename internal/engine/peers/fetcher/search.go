@@ -16,9 +16,9 @@ import (
 // peers. The next fetch uses what was found.
 
 const (
-	searchTries = 4  // after this many failed fetches, peers are asked to search
-	searchAgain = 16 // and again after each so many
-	walkRest    = 20 // the pause between walks of the tree, as a multiple of the last one's duration
+	searchTries     = 4  // after this many failed fetches, peers are asked to search
+	searchAgain     = 16 // and again after each so many
+	walkPauseFactor = 20 // the pause between walks of the tree, as a multiple of the last one's duration
 
 	// dialTimeout is how long a node with the content may take to connect, before a lazy one is made to download it.
 	dialTimeout = time.Second
@@ -35,7 +35,7 @@ func (t *Table) Search(w *Want, since time.Time) {
 	}
 	ask := t.searchers(w, since)
 	w.Local = ""
-	t.search(w, ask, func(f finding) Outcome {
+	t.search(w, ask, func(f searchResult) Outcome {
 		for _, p := range ask {
 			w.forgetAnswer(p.ID)
 		}
@@ -52,7 +52,7 @@ func (t *Table) Search(w *Want, since time.Time) {
 
 // SearchHere is for a content that no member is left to ask for. If that is on this disk, its copy begins.
 func (t *Table) SearchHere(w *Want) {
-	t.search(w, nil, func(f finding) Outcome {
+	t.search(w, nil, func(f searchResult) Outcome {
 		if f.file == "" {
 			f.file, f.blocks = cmp.Or(w.Local, t.inFolder(w.entry.Content)), w.Blocks
 		}
@@ -72,8 +72,8 @@ func (t *Table) searchers(w *Want, since time.Time) []*session.Peer {
 	})
 }
 
-// A finding is what a search has found out.
-type finding struct {
+// A searchResult is what a search has found out.
+type searchResult struct {
 	file    string           // in the history; "": none
 	blocks  merkle.BlockList // nil: neither the history nor a peer has the content
 	lacking []merkle.NodeID
@@ -81,9 +81,9 @@ type finding struct {
 
 // search starts a worker that searches the history, and then asks peers until one has the content. Results runs finish,
 // if the content is still wanted.
-func (t *Table) search(w *Want, ask []*session.Peer, finish func(finding) Outcome) {
+func (t *Table) search(w *Want, ask []*session.Peer, finish func(searchResult) Outcome) {
 	ctx, path, e := t.c.Loop.Context(), w.path, w.entry
-	var f finding
+	var f searchResult
 	result := func() Result {
 		w.state = Idle
 		if !w.listed || ctx.Err() != nil {
@@ -115,7 +115,7 @@ func (t *Table) inFolder(content merkle.Hash) string {
 				t.store(e.Content, r)
 			}
 		}
-		t.nextWalk = time.Now().Add(max(50*time.Millisecond, walkRest*time.Since(now)))
+		t.nextWalk = time.Now().Add(max(50*time.Millisecond, walkPauseFactor*time.Since(now)))
 	}
 	path := t.rows[content].inFolder
 	if e := cat.Tree.Get(path); path == "" || !e.Live() || e.Content != content || !cat.IsSource(path) {

@@ -3,6 +3,7 @@ package fetcher
 import (
 	"cmp"
 	"errors"
+	"slices"
 	"time"
 
 	"resonate/internal/engine/disk/unstorable"
@@ -90,13 +91,13 @@ func (t *Table) Choose(w *Want, req Request, now time.Time) (Plan, error) {
 	}
 
 	p.Peers = t.peersFor(w, req, try)
-	p.unsupplied = len(req.Announcers) > 0 && !t.anyConnected(req.Suppliers)
+	p.unsupplied = len(req.Announcers) > 0 && !slices.ContainsFunc(req.Suppliers, t.isConnected)
 	if len(p.Peers) == 0 {
 		w.countFailure()
 		return p, transfer.ErrNoSource
 	}
 	if t.awaitsRelay(w, req, p.Peers, now) {
-		w.viaRelay = true
+		w.awaitedRelay = true
 		return p, ErrAwaitsRelay
 	}
 	if path := t.EndPrefetch(w.path, e.Content); path != "" {
@@ -170,7 +171,7 @@ func (t *Table) Start(w *Want, p Plan) error {
 		w.countFailure()
 		return err
 	}
-	w.state, w.job, w.viaRelay = Fetching, job, false
+	w.state, w.job, w.awaitedRelay = Fetching, job, false
 	return nil
 }
 

@@ -19,26 +19,26 @@ const (
 
 // An outbox has the announcements to one peer, from when they are queued until they are acknowledged.
 type outbox struct {
-	out          []outgoing      // to be sent, oldest first
-	queued       map[string]bool // the paths in out; true: the bytes of a small file may be sent inline
-	withFiles    map[string]bool // the directories in out whose small files are announced with them
-	seq          uint64
-	unacked      map[uint64]unacked
-	inlineBytes  int       // bytes in unacked
-	filledAt     time.Time // when they last reached maxInline
-	lastAck      time.Time // when the peer last acknowledged something
-	lastSent     time.Time // when something was last announced
-	stuck        int       // extra announcements allowed in unacked, because the peer is stuck
-	loads        chan load // batches whose files must be read first
-	loading      int       // batches that loadAndSend has not sent yet
-	SendOnly     bool      // the peer only sends: it gets no announcements
-	queuedPassed int       // how many of its barriers are in out
-	inBatch      bool      // a batch is being sent to it
-	batched      int       // how many in unacked belong to batches
-	deferred     bool      // all of out is deferred: see forward.go
-	deferredAt   time.Time // when the last of it was added
-	sent         progress.Outgoing
-	uploads      uploads
+	out           []outgoing      // to be sent, oldest first
+	queued        map[string]bool // the paths in out; true: the bytes of a small file may be sent inline
+	withFiles     map[string]bool // the directories in out whose small files are announced with them
+	seq           uint64
+	unacked       map[uint64]unacked
+	inlineBytes   int       // bytes in unacked
+	filledAt      time.Time // when they last reached maxInline
+	lastAck       time.Time // when the peer last acknowledged something
+	lastSent      time.Time // when something was last announced
+	extraUnacked  int       // extra announcements allowed in unacked, because the peer is stuck
+	loads         chan load // batches whose files must be read first
+	loading       int       // batches that loadAndSend has not sent yet
+	SendOnly      bool      // the peer only sends: it gets no announcements
+	queuedAnswers int       // how many of its barriers are in out
+	inBatch       bool      // a batch is being sent to it
+	batched       int       // how many in unacked belong to batches
+	deferred      bool      // all of out is deferred: see forward.go
+	deferredAt    time.Time // when the last of it was added
+	sent          progress.Outgoing
+	uploads       uploads
 	noticeState
 	moveNoteState
 	priorityState
@@ -84,7 +84,7 @@ type outgoing struct {
 }
 
 // single reports whether o is a message of its own.
-func (o outgoing) single() bool {
+func (o outgoing) isMessage() bool {
 	return o.op != nil || o.passed != nil || o.batch != nil || o.other != nil
 }
 
@@ -133,7 +133,7 @@ func (p *Peer) Unconfirmed() map[string]bool {
 // maxLoading is how many batches may be queued for reading or being read.
 const maxLoading = 2
 
-func newAnnouncing() outbox {
+func newOutbox() outbox {
 	return outbox{
 		queued: make(map[string]bool), withFiles: make(map[string]bool), unacked: make(map[uint64]unacked),
 		loads: make(chan load, maxLoading),
@@ -161,21 +161,21 @@ const MaxUnanswered = 256
 // QueuePassed queues the answer to a peer's barrier, behind all that is queued now and that the peer asks for. It drops
 // the answer if very many are queued already: the peer would give up long before it arrives.
 func (p *Peer) QueuePassed(m *syncproto.Barrier) {
-	if p.queuedPassed >= MaxUnanswered {
+	if p.queuedAnswers >= MaxUnanswered {
 		return
 	}
-	p.queuedPassed++
+	p.queuedAnswers++
 	answer := outgoing{passed: &syncproto.Barrier{ID: m.ID, Passed: true}, urgent: !m.LowPriority}
 	if m.Only && p.mayOvertake() {
 		p.count(answer, 1)
-		p.out, p.deferred = slices.Insert(p.out, p.behind(m.Path, m.Below), answer), false
+		p.out, p.deferred = slices.Insert(p.out, p.indexAfter(m.Path, m.Below), answer), false
 		return
 	}
 	p.push(answer)
 }
 
 // behind returns the place in the queue that follows the versions of path, and with below those of the paths below it.
-func (a *outbox) behind(path string, below bool) int {
+func (a *outbox) indexAfter(path string, below bool) int {
 	dir, _ := merkle.SplitPath(path)
 	bundled, covers := a.withFiles[dir], folder.Below(path)
 	if !below && !bundled && !a.IsQueued(path) {
@@ -218,7 +218,7 @@ func (s *Manager) Pump(p *Peer) {
 	if len(p.out) == 0 {
 		p.out, p.deferred = nil, false
 		if len(p.unacked) == 0 {
-			p.DrainedAt, p.stuck = time.Now(), 0
+			p.DrainedAt, p.extraUnacked = time.Now(), 0
 			p.flushing, p.heldSince = false, time.Time{}
 		}
 	}
@@ -234,14 +234,14 @@ func (s *Manager) sendInOrder(p *Peer) {
 		if len(p.out) > maxRound && s.overtake(p) {
 			continue
 		}
-		wait, budget := p.pause(time.Now())
+		wait, budget := p.sendDelay(time.Now())
 		if wait > 0 {
 			s.loop.WakeIn(wait)
 			return
 		}
 		o := p.out[0]
 		switch {
-		case !o.single():
+		case !o.isMessage():
 			s.sendRound(p, budget)
 			continue
 		case p.loading > 0:
@@ -257,7 +257,7 @@ func (s *Manager) sendInOrder(p *Peer) {
 		case o.other != nil:
 			s.Send(p, o.other)
 		default:
-			p.queuedPassed--
+			p.queuedAnswers--
 			s.Send(p, o.passed)
 		}
 		p.count(o, -1)

@@ -15,9 +15,6 @@ import (
 // errRoleChanged ends the sessions of a node that has become a guest since it was opened, or has ceased to be one.
 var errRoleChanged = errors.New("this machine's access to the folder has changed: it is reopened")
 
-// roleChanged reports whether the node has to be opened again for that reason. Any goroutine may call it.
-func (s *Manager) roleChanged() bool { return s.isGuest(s.self) != s.o.Guest }
-
 // overrules reports whether this node is a guest, and has to give up its version mine of a path for what p has.
 //
 // It keeps a version that another connected member has. Two members that are cut off from each other could otherwise

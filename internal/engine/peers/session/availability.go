@@ -12,7 +12,7 @@ import (
 // way to a second machine. It then keeps the previous version, which it can still read if this node leaves.
 
 // uploadTimeout is how long a peer may take to show that it is fetching what it was announced.
-const uploadTimeout = 2 * workingEvery
+const uploadTimeout = 2 * workReportInterval
 
 // uploads are the transfers that a lazy peer waits for.
 type uploads struct {
@@ -40,12 +40,12 @@ func (s *Manager) noteUpload(p *Peer, a *syncproto.Announcement) bool {
 	if arrivesAtOnce || a.Entry.Version.Origin().Node != s.self {
 		return false
 	}
-	keepers := s.Downloaders()
-	knows := func(k *Peer) bool { return k.hasTakenAll() || k.Seen.Covers(a.Entry.Version.Vector) }
-	if keepers = slices.DeleteFunc(keepers, knows); len(keepers) == 0 {
+	downloaders := s.Downloaders()
+	knows := func(k *Peer) bool { return k.hasAckedAll() || k.Seen.Covers(a.Entry.Version.Vector) }
+	if downloaders = slices.DeleteFunc(downloaders, knows); len(downloaders) == 0 {
 		return false
 	}
-	for _, k := range keepers {
+	for _, k := range downloaders {
 		if !slices.Contains(p.uploads.to, k) {
 			p.uploads.to = append(p.uploads.to, k)
 		}
@@ -65,7 +65,7 @@ func (s *Manager) Downloaders() (list []*Peer) {
 	return list
 }
 
-func (p *Peer) hasTakenAll() bool { return p.WasEqual && !p.HasUnsent() }
+func (p *Peer) hasAckedAll() bool { return p.WasEqual && !p.HasUnsent() }
 
 // endUploads ends the wait of a lazy peer when the uploads are complete, or have stalled. One whose session has ended
 // counts as stalled only after a while: this node may be about to stop.
@@ -74,7 +74,7 @@ func (s *Manager) endUploads(p *Peer, now time.Time) {
 	if len(u.to) == 0 {
 		return
 	}
-	u.to = slices.DeleteFunc(u.to, (*Peer).hasTakenAll)
+	u.to = slices.DeleteFunc(u.to, (*Peer).hasAckedAll)
 	if slices.ContainsFunc(u.to, func(k *Peer) bool { return k.Progressing(now) }) {
 		u.advance = now
 	}

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestSkew(t *testing.T) {
+func TestSkewIgnoresSmallChangesAndIsReportedOnce(t *testing.T) {
 	const day = 24 * time.Hour
 	var s Skew
 	now := time.Now()

@@ -19,7 +19,12 @@ func (s *Manager) Confirms(p *Peer, path string) bool {
 	case e == nil:
 		return true
 	case p.confirming[path] == e.Hash():
-		return !p.IsQueued(path) && !p.awaitsAck(path)
+		for _, u := range p.unacked {
+			if u.path == path {
+				return false
+			}
+		}
+		return !p.IsQueued(path)
 	}
 	if p.confirming == nil || len(p.confirming) >= maxConfirming {
 		p.confirming = make(map[string]merkle.Hash)
@@ -28,15 +33,5 @@ func (s *Manager) Confirms(p *Peer, path string) bool {
 	p.Announce(path, true)
 	p.noteEdit(queuedEdit{path: path})
 	s.loop.WakeIn(0)
-	return false
-}
-
-// awaitsAck reports whether an announcement of path is not acknowledged yet.
-func (a *outbox) awaitsAck(path string) bool {
-	for _, u := range a.unacked {
-		if u.path == path {
-			return true
-		}
-	}
 	return false
 }

@@ -15,10 +15,10 @@ import (
 // has two: one for the files that are added to it, and one for those that it had. So a document stays an edit while
 // photos are copied beside it.
 
-// A change is an edit unless fewChanges other paths of its group have changed within the span before it.
+// A change is an edit unless fewChanges other paths of its group have changed within the editWindow before it.
 const (
 	fewChanges = 8
-	span       = time.Second
+	editWindow = time.Second
 )
 
 // groupLife is how long a group is kept without a change. Bulk work pauses while it waits for a peer.
@@ -47,12 +47,12 @@ func ChangeKindOf(old, e *merkle.Entry) ChangeKind {
 
 // RecentChanges are the recent changes of a folder. The zero value is ready for use. It is not safe for concurrent use.
 type RecentChanges struct {
-	groups map[key]*group
+	groups map[groupKey]*group
 	swept  time.Time
 }
 
 // A key names a group. With NewDir, the group covers the whole subtree at dir.
-type key struct {
+type groupKey struct {
 	dir  string
 	kind ChangeKind
 }
@@ -75,37 +75,37 @@ func (c *RecentChanges) Note(path string, kind ChangeKind, now time.Time) (edit 
 		g = new(group)
 		c.groups[k] = g
 	}
-	g.last = slices.DeleteFunc(g.last, func(o change) bool { return o.path == path || now.Sub(o.at) > span })
+	g.last = slices.DeleteFunc(g.last, func(o change) bool { return o.path == path || now.Sub(o.at) > editWindow })
 	edit = len(g.last) < fewChanges
 	g.last = append(slices.Delete(g.last, 0, max(0, len(g.last)-fewChanges)), change{path, now})
 	if kind == NewDir && k.kind != NewDir { // one of many new directories is bulk work from its start
-		c.groups[key{path, NewDir}] = &group{slices.Clone(g.last)}
+		c.groups[groupKey{path, NewDir}] = &group{slices.Clone(g.last)}
 	}
 	return edit
 }
 
 // keyOf returns the group of a change.
-func (c *RecentChanges) keyOf(path string, kind ChangeKind) key {
+func (c *RecentChanges) keyOf(path string, kind ChangeKind) groupKey {
 	dir, _ := merkle.SplitPath(path)
 	if kind == Changed {
-		return key{dir, Changed}
+		return groupKey{dir, Changed}
 	}
 	for above := dir; above != ""; above, _ = merkle.SplitPath(above) {
-		if k := (key{above, NewDir}); c.groups[k] != nil {
+		if k := (groupKey{above, NewDir}); c.groups[k] != nil {
 			return k
 		}
 	}
-	return key{dir, NewFile}
+	return groupKey{dir, NewFile}
 }
 
 // sweep drops the groups that have been idle for groupLife.
 func (c *RecentChanges) sweep(now time.Time) {
-	if now.Sub(c.swept) < span {
+	if now.Sub(c.swept) < editWindow {
 		return
 	}
 	c.swept = now
-	maps.DeleteFunc(c.groups, func(_ key, g *group) bool { return now.Sub(g.last[len(g.last)-1].at) > groupLife })
+	maps.DeleteFunc(c.groups, func(_ groupKey, g *group) bool { return now.Sub(g.last[len(g.last)-1].at) > groupLife })
 	if len(c.groups) == 0 { // a map keeps its memory
-		c.groups = make(map[key]*group)
+		c.groups = make(map[groupKey]*group)
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestEditsAmongBulkWork(t *testing.T) {
+func TestChangeIsAnEditUnlessItsGroupIsBusy(t *testing.T) {
 	type note struct {
 		path string // %d is the number of the round
 		kind ChangeKind
@@ -23,7 +23,7 @@ func TestEditsAmongBulkWork(t *testing.T) {
 		{"one more photo", photos, 0, note{"docs/x.jpg", NewFile}, false},
 		{"a document beside the photos", photos, 0, note{"docs/report", Changed}, true},
 		{"a new document elsewhere", photos, 0, note{"report", NewFile}, true},
-		{"a new document after the photos", photos, 2 * span, note{"docs/report", NewFile}, true},
+		{"a new document after the photos", photos, 2 * editWindow, note{"docs/report", NewFile}, true},
 		{"a file deep in an archive", archive, 0, note{"docs/src/7/g", NewFile}, false},
 		{"a new document beside an archive", archive, 0, note{"docs/report", NewFile}, true},
 		{"a file in one of many new directories", []note{{"%d", NewDir}}, 0, note{"99/f", NewFile}, false},

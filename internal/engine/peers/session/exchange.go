@@ -221,7 +221,7 @@ func (s *Manager) handleLevels(p *Peer, m *syncproto.Levels) error {
 	}
 	if found.Done {
 		p.diff, p.Compared = nil, p.Compared || p.postponed.IsZero()
-		s.sayAskedAll(p)
+		s.reportAskedAll(p)
 		s.LastChange = time.Now()
 	}
 	return nil
@@ -318,7 +318,7 @@ func (s *Manager) EndTurn(now time.Time) {
 		s.reportWork(p, now)
 		s.comparePostponed(p, now)
 		s.catchUp(p)
-		s.sendRoot(p, now, parts)
+		s.sendRootIfDue(p, now, parts)
 	}
 }
 
@@ -336,7 +336,10 @@ func (s *Manager) AskAgain(path string) {
 	clear(s.lastEqual)
 	for _, p := range s.peers {
 		p.diffed, p.InOrder = diffKey{}, false
-		p.askAgain(path)
+		if p.SendOnly { // toAsk would skip a path that the peer has already announced
+			delete(p.theirs, path)
+			p.caughtUp = noRoot
+		}
 	}
 }
 

@@ -23,9 +23,9 @@ import (
 // Limits of the announcements that a peer has not acknowledged yet.
 const (
 	maxUnacked = 4096
-	// maxHeardOf applies on another machine, so that announcements need not wait for the contents that it fetches. It
+	// maxUnackedRemote applies on another machine, so that announcements need not wait for the contents that it fetches. It
 	// bounds the peer's memory, at about a kilobyte for each.
-	maxHeardOf = 32768
+	maxUnackedRemote = 32768
 )
 
 // maxInline limits the bytes of small files in announcements that a peer has not acknowledged. It bounds the peer's
@@ -128,7 +128,7 @@ func (s *Manager) overtake(p *Peer) (sent bool) {
 	if len(p.edits) == 0 || !p.mayOvertake() || !p.admitsEdits() || p.loading >= maxLoading {
 		return false
 	}
-	o := s.beginRound(p, 0)
+	r := s.beginRound(p, 0)
 	for _, edit := range slices.Clone(p.edits) {
 		path := edit.path
 		var above []string
@@ -138,20 +138,20 @@ func (s *Manager) overtake(p *Peer) (sent bool) {
 			}
 		}
 		for _, dir := range slices.Backward(above) {
-			o.addPath(dir, false)
+			r.addPath(dir, false)
 		}
-		if o.addPath(path, p.queued[path]); !p.withFiles[path] {
+		if r.addPath(path, p.queued[path]); !p.withFiles[path] {
 			p.unqueueOne(path)
 		}
 	}
-	o.send()
+	r.send()
 	return true
 }
 
 // unqueueOne removes the queued announcement of a path, which is probably near the end.
 func (a *outbox) unqueueOne(path string) {
 	for i, o := range slices.Backward(a.out) {
-		if !o.single() && o.path == path {
+		if !o.isMessage() && o.path == path {
 			a.out = slices.Delete(a.out, i, i+1)
 			break
 		}
@@ -161,7 +161,7 @@ func (a *outbox) unqueueOne(path string) {
 }
 
 // pause returns how long the head of the queue has to wait, or 0. budget is how many bytes the next round may add.
-func (p *Peer) pause(now time.Time) (wait time.Duration, budget int) {
+func (p *Peer) sendDelay(now time.Time) (wait time.Duration, budget int) {
 	if head := p.out[0]; head.passed != nil || head.other != nil { // the peer does not acknowledge these
 		return 0, 0
 	}
@@ -169,10 +169,10 @@ func (p *Peer) pause(now time.Time) (wait time.Duration, budget int) {
 		return wait, 0
 	}
 	backlog, budget := p.backlog()
-	switch full := p.full(); {
+	switch full := p.inlineFull(); {
 	case !full && backlog < budget:
 		return 0, budget
-	case p.out[0].single() || p.hasUrgent():
+	case p.out[0].isMessage() || p.hasUrgent():
 		return 0, 0
 	case full:
 		return AckTime, 0
@@ -190,9 +190,9 @@ const stuckTime = 500 * time.Millisecond
 func (p *Peer) awaitAcks(now time.Time) time.Duration {
 	most := maxUnacked
 	if p.hasUrgent() || !p.isLocal() && !p.isLimited() {
-		most = maxHeardOf
+		most = maxUnackedRemote
 	}
-	if len(p.unacked) < most+p.batched+p.stuck {
+	if len(p.unacked) < most+p.batched+p.extraUnacked {
 		return 0
 	}
 	last := p.lastSent
@@ -202,7 +202,7 @@ func (p *Peer) awaitAcks(now time.Time) time.Duration {
 	if wait := stuckTime - now.Sub(last); wait > 0 {
 		return wait
 	}
-	p.stuck = len(p.unacked) - most - p.batched + maxUnacked
+	p.extraUnacked = len(p.unacked) - most - p.batched + maxUnacked
 	return 0
 }
 
@@ -237,7 +237,7 @@ const fullTime = 2 * time.Second
 
 // full reports whether a peer has its limit of small files in flight, and is not stuck. It is then better to wait for
 // the peer: otherwise it would hear of all other files at once, and fetch and apply them one by one.
-func (p *Peer) full() bool {
+func (p *Peer) inlineFull() bool {
 	keepsUp := time.Since(p.filledAt) < fullTime || time.Since(p.lastAck) < AckTime
 	return p.inlineBytes >= maxInline && !p.Indirect && keepsUp
 }

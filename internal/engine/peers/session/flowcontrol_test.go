@@ -8,8 +8,8 @@ import (
 )
 
 // A few changes in each of many directories all count as edits.
-func TestSurplusEditsGoAsDifferences(t *testing.T) {
-	a := newAnnouncing()
+func TestSurplusEditIsFetchedAsADifference(t *testing.T) {
+	a := newOutbox()
 	for i := range maxQueuedEdits + 2 {
 		a.Announce(fmt.Sprint(i), true)
 		a.noteEdit(queuedEdit{fmt.Sprint(i), i != 1})
@@ -21,14 +21,14 @@ func TestSurplusEditsGoAsDifferences(t *testing.T) {
 
 func TestSmallFilesWaitForASlowDiskButNotForAStuckPeer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := &sendBatch{p: new(Peer)}
-		o.count(maxInline)
-		if time.Sleep(time.Second); !o.p.full() {
+		r := &announceRound{p: new(Peer)}
+		r.count(maxInline)
+		if time.Sleep(time.Second); !r.p.inlineFull() {
 			t.Error("a peer that flushes for a second counts as stuck")
 		}
 		time.Sleep(time.Second)
-		o.count(100) // an edit does not prolong the wait
-		if o.p.full() {
+		r.count(100) // an edit does not prolong the wait
+		if r.p.inlineFull() {
 			t.Error("bulk work still waits for a peer that has acknowledged nothing")
 		}
 	})

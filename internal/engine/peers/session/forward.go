@@ -119,7 +119,7 @@ func (s *Manager) heldBack(p *Peer, now time.Time) bool {
 	if !p.Indirect {
 		wait = min(deferFor-now.Sub(p.deferredAt), deferMost-now.Sub(p.heldSince))
 	}
-	if p.flushing = p.flushing || p.queuedPassed > 0 || p.inBatch || wait <= 0; !p.flushing {
+	if p.flushing = p.flushing || p.queuedAnswers > 0 || p.inBatch || wait <= 0; !p.flushing {
 		s.loop.WakeIn(wait)
 	}
 	return !p.flushing

@@ -77,20 +77,17 @@ func (s *Manager) checkRoles(p *Peer, theirs *syncproto.Hello) error {
 func (g *guests) prepare(p *Peer) error {
 	s := g.s
 	arrival, _ := s.cluster.Arrival(members.ID(p.ID))
-	if m, _ := s.cluster.Member(members.ID(p.ID)); merkle.NodeID(m.AdmittedBy) != s.self && !g.hasDeletions(arrival.Stamps) {
+	// A member that lacks deletions from before the guest's arrival may still have the deleted files. The guest gets no
+	// tombstones for them, so it would download them. A later tombstone in the tree does not prove that the earlier ones
+	// are there, because changes arrive in any order.
+	m, _ := s.cluster.Member(members.ID(p.ID))
+	if merkle.NodeID(m.AdmittedBy) != s.self && !s.o.Witness && !s.catalog.SeenOrMade().Covers(arrival.Stamps) {
 		return errors.New("that machine has yet to receive the changes from before the invitation")
 	}
 	if !arrival.IsZero() {
 		p.peerView = peerView{s.tree.Without(arrival.Follows), arrival}
 	}
 	return s.adoptFolder(s.folder.Marker.Folder.ID) // a guest has no say in the folder's ID
-}
-
-// hasDeletions reports whether this node has the deletions up to some stamps. Otherwise it may still have the files,
-// and a guest that lacks their tombstones would take them. A later tombstone in the tree proves nothing: changes arrive
-// in any order.
-func (g *guests) hasDeletions(last merkle.Vector) bool {
-	return g.s.o.Witness || g.s.catalog.SeenOrMade().Covers(last)
 }
 
 // hello takes out of a hello what concerns only members.

@@ -68,11 +68,11 @@ func (s *Manager) unconfirmed(p *Peer, now time.Time) bool {
 	if s.LastChange.After(p.dueSince) {
 		p.dueSince = time.Time{}
 	}
-	return !s.delays(p, confirmTime, now)
+	return !s.delayRoot(p, confirmTime, now)
 }
 
 // delays reports whether the Root that is due for a peer has been so for less than d.
-func (s *Manager) delays(p *Peer, d time.Duration, now time.Time) bool {
+func (s *Manager) delayRoot(p *Peer, d time.Duration, now time.Time) bool {
 	if p.dueSince.IsZero() {
 		p.dueSince = now
 	}

@@ -111,8 +111,8 @@ func (h heardStream) Read(b []byte) (int, error) {
 // may fetch from a third node, and then it flushes. So the peer sends an empty acknowledgement at intervals while it is
 // at work. The bytes that it is served count as such a report too.
 
-// workingEvery is that interval.
-const workingEvery = 2 * time.Second
+// workReportInterval is that interval.
+const workReportInterval = 2 * time.Second
 
 // reportWork tells a peer that its versions are being fetched or applied, once that has gone on for a while.
 func (s *Manager) reportWork(p *Peer, now time.Time) {
@@ -128,12 +128,12 @@ func (s *Manager) reportWork(p *Peer, now time.Time) {
 		p.reportAt = time.Time{}
 		return
 	}
-	p.reportAt = now.Add(workingEvery)
-	s.loop.WakeIn(workingEvery)
+	p.reportAt = now.Add(workReportInterval)
+	s.loop.WakeIn(workReportInterval)
 }
 
 // Progressing reports whether the peer has lately been seen to work on changes that it was announced.
 func (p *Peer) Progressing(now time.Time) bool {
-	const lately = workingEvery + time.Second
+	const lately = workReportInterval + time.Second
 	return now.Sub(p.worked.get()) < lately || len(p.out) > 0 && now.Sub(p.lastAck) < lately
 }

@@ -27,7 +27,7 @@ import (
 type membership struct {
 	cluster *members.Set // safe for others, too; changed by the loop alone
 	File    members.File
-	settled [32]byte // digest of the set that was last put into effect
+	applied [32]byte // digest of the set that was last put into effect
 	unsaved bool     // it could not be saved
 
 	spread     [32]byte     // digest of the set that all peers were sent
@@ -66,8 +66,8 @@ func (e *ForgottenError) Is(target error) bool { return target == sshconn.ErrFor
 func (s *Manager) LoadMembers() (err error) {
 	s.File.Path = folder.MembersPath(s.folder.State)
 	if s.cluster, err = s.File.Load(s.folder.Identity.Private()); err == nil {
-		s.settled = s.cluster.Digest()
-		s.spread = s.settled
+		s.applied = s.cluster.Digest()
+		s.spread = s.applied
 		s.noteReceivers()
 		err = s.Outdated.load()
 	}
@@ -90,10 +90,10 @@ func (s *Manager) ChangeMembers(ctx context.Context, change func(*members.Set) e
 // membersChanged saves and sends the set if it has changed, and closes the sessions with forgotten nodes.
 func (s *Manager) membersChanged() {
 	digest := s.cluster.Digest()
-	if digest == s.settled {
+	if digest == s.applied {
 		return
 	}
-	s.settled = digest
+	s.applied = digest
 	s.noteReceivers()
 	s.reportForgotten()
 	s.saveMembers()
@@ -110,22 +110,22 @@ func (s *Manager) membersChanged() {
 }
 
 // When many nodes meet, the set changes with each of them, and each node would send all of it to all others each time.
-// So a node with more than fewPeers sends only what is new, and then rests by spreadRest for each further peer.
+// So a node with more than fewPeers sends only what is new, and then rests by spreadPause for each further peer.
 const (
-	fewPeers   = 8
-	spreadRest = 50 * time.Millisecond
+	fewPeers    = 8
+	spreadPause = 50 * time.Millisecond
 )
 
 // spreadMembers sends the set to all peers, if it has changed and that is due.
 func (s *Manager) spreadMembers(now time.Time) {
-	if s.spread == s.settled {
+	if s.spread == s.applied {
 		return
 	}
 	if now.Before(s.spreadNext) {
 		s.loop.WakeIn(s.spreadNext.Sub(now))
 		return
 	}
-	s.spread, s.spreadNext = s.settled, now.Add(time.Duration(len(s.peers)-fewPeers)*spreadRest)
+	s.spread, s.spreadNext = s.applied, now.Add(time.Duration(len(s.peers)-fewPeers)*spreadPause)
 	if len(s.peers) <= fewPeers {
 		s.spreadMark = members.Mark{}
 	}
@@ -167,8 +167,8 @@ func (s *Manager) reportForgotten() {
 	}
 }
 
-// guestHearingTime is how long a guest's session lasts after this node has left, so that the guest can read the news.
-const guestHearingTime = time.Second
+// guestCloseDelay is how long a guest's session lasts after this node has left, so that the guest can read the news.
+const guestCloseDelay = time.Second
 
 // closeForgotten ends the sessions with nodes that are forgotten, and no longer waits for them.
 func (s *Manager) closeForgotten() {
@@ -181,7 +181,7 @@ func (s *Manager) closeForgotten() {
 		case !hasLeft:
 			p.Close(err)
 		case p.Guest: // it is not trusted to do so
-			time.AfterFunc(guestHearingTime, func() { p.Close(err) })
+			time.AfterFunc(guestCloseDelay, func() { p.Close(err) })
 		}
 	}
 	maps.DeleteFunc(s.members, func(id merkle.NodeID, _ merkle.Vector) bool { return s.cluster.Forgotten(members.ID(id)) })
@@ -199,7 +199,7 @@ func (s *Manager) refusesPeer(p *Peer) error {
 	if p.IsStore {
 		return s.Refuses(s.self)
 	}
-	if s.roleChanged() || p.Guest != s.isGuest(p.ID) {
+	if s.isGuest(s.self) != s.o.Guest || p.Guest != s.isGuest(p.ID) {
 		return errRoleChanged
 	}
 	return s.Refuses(p.ID)

@@ -75,11 +75,6 @@ func (a *moveNoteState) HasNote(path string) {
 	}
 }
 
-// sendsNotes reports whether notes have yet to leave for the peer.
-func (a *outbox) sendsNotes() bool {
-	return len(a.openNotes) > 0 && (a.IsQueued(a.lastNote) || a.loading > 0)
-}
-
 // sendLevels answers a peer's comparison, behind the notes.
 func (s *Manager) sendLevels(p *Peer, m *syncproto.AskLevels) {
 	for _, answer := range syncproto.Answer(p.shown, m) {
@@ -89,7 +84,8 @@ func (s *Manager) sendLevels(p *Peer, m *syncproto.AskLevels) {
 		if !p.IsStore {
 			answer.Shorten()
 		}
-		if p.sendsNotes() && p.urgent < MaxUnanswered {
+		notesUnsent := len(p.openNotes) > 0 && (p.IsQueued(p.lastNote) || p.loading > 0)
+		if notesUnsent && p.urgent < MaxUnanswered {
 			p.QueueMessage(answer)
 			s.FlushHeld(p)
 		} else {

@@ -43,6 +43,9 @@ func (p *Peer) WantsNotices() bool { return p.wantsNotices }
 // SendsNotices reports whether a peer has asked for notices. Any goroutine may call it.
 func (s *Manager) SendsNotices() bool { return s.notifies.Load() }
 
+// UsesNotices reports whether this node has a mount, or passes notices on to a peer that has one.
+func (s *Manager) UsesNotices() bool { return s.mounted || s.SendsNotices() }
+
 func (s *Manager) wantsNoticesBesides(p *Peer) bool {
 	for _, other := range s.peers {
 		if other != p && other.wantsNotices {
@@ -118,7 +121,7 @@ func (s *Manager) openNotices(p *Peer) {
 // queueFitsOneMessage reports whether the peer is to take in all that is queued at once. Otherwise its order counts,
 // which is that of the paths where changes were found together.
 func (p *Peer) queueFitsOneMessage() bool {
-	return len(p.out) <= fewQueued && !slices.ContainsFunc(p.out[1:], outgoing.single) && len(p.withFiles) == 0
+	return len(p.out) <= fewQueued && !slices.ContainsFunc(p.out[1:], outgoing.isMessage) && len(p.withFiles) == 0
 }
 
 // noticesOfQueue returns notices for the queued paths that have none.
@@ -149,12 +152,12 @@ func (s *Manager) closeNotices(p *Peer) {
 	if len(p.noticed) == 0 || p.loading >= maxLoading {
 		return
 	}
-	over := maps.Clone(p.noticed)
+	finished := maps.Clone(p.noticed)
 	for n := range s.work.Unannounced(p) {
-		delete(over, n.Path)
+		delete(finished, n.Path)
 	}
 	var list []syncproto.Notice
-	for _, path := range slices.Sorted(maps.Keys(over)) {
+	for _, path := range slices.Sorted(maps.Keys(finished)) {
 		delete(p.noticed, path)
 		if _, queued := p.queued[path]; queued {
 			p.noticedQueue[path] = true

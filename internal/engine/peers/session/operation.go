@@ -148,7 +148,7 @@ func (a *outbox) Unqueue(paths iter.Seq[string]) (queued []string) {
 	if len(queued) > 0 {
 		a.out = slices.DeleteFunc(a.out, func(o outgoing) bool {
 			_, still := a.queued[o.path]
-			return !o.single() && !still
+			return !o.isMessage() && !still
 		})
 	}
 	return queued

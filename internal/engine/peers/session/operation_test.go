@@ -11,7 +11,7 @@ import (
 
 // queueOf queues moves such as "a>b", each with its note, and other paths. In the result, "(a>b)" is a note.
 func queueOf(changes ...string) []string {
-	a, notes := newAnnouncing(), make(map[string]string)
+	a, notes := newOutbox(), make(map[string]string)
 	for i, c := range changes {
 		from, to, isMove := strings.Cut(c, ">")
 		if !isMove {

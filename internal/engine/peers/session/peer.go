@@ -89,7 +89,7 @@ type Peer struct {
 	diffObsolete      bool          // this node has had the tree of Root since then
 	seenEarlier       merkle.Vector // what the peer was known to have seen before this session
 
-	seenAsks []string // see defersAnswer
+	deferredAsks []string // see defersAnswer
 
 	diffRequests
 	overlap
@@ -139,7 +139,7 @@ func (s *Manager) Serve(ctx context.Context, link Link, deliver Deliver) error {
 	defer stop()
 	p := &Peer{
 		ID: link.Peer(), Guest: s.isGuest(link.Peer()), IsStore: isInProcess(link), Link: link, Close: cancel,
-		Since: time.Now(), outbox: newAnnouncing(), theirs: make(map[string]merkle.Hash),
+		Since: time.Now(), outbox: newOutbox(), theirs: make(map[string]merkle.Hash),
 		caughtUp: noRoot,
 	}
 	p.onDisk.Store(leadsToDisk(link))

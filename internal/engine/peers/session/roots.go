@@ -67,8 +67,8 @@ func (p *Peer) Reported(node merkle.NodeID) merkle.Vector {
 	return nil
 }
 
-// sendRoot sends a peer the root if that is news, once the peer has acknowledged all announcements.
-func (s *Manager) sendRoot(p *Peer, now time.Time, parts rootParts) {
+// sendRootIfDue sends a peer the root if that is news, once the peer has acknowledged all announcements.
+func (s *Manager) sendRootIfDue(p *Peer, now time.Time, parts rootParts) {
 	if s.work.Unsettled() || p.diff != nil {
 		return
 	}
@@ -78,9 +78,9 @@ func (s *Manager) sendRoot(p *Peer, now time.Time, parts rootParts) {
 		}
 		return
 	}
-	rests := now.Sub(s.LastChange)
+	quiet := now.Sub(s.LastChange)
 	// more may come, and a root costs the hashes of all directories on the way
-	if wait := max(rootDelay, s.work.BurstPause(s.changes)) - rests; wait > 0 {
+	if wait := max(rootDelay, s.work.BurstPause(s.changes)) - quiet; wait > 0 {
 		s.loop.WakeIn(wait)
 		return
 	}
@@ -100,11 +100,11 @@ func (s *Manager) sendRoot(p *Peer, now time.Time, parts rootParts) {
 		s.compareLate(p, now)
 		return
 	case p.hub == s.self:
-		if !allEqual && s.delays(p, gatherTime, now) {
+		if !allEqual && s.delayRoot(p, gatherTime, now) {
 			return
 		}
-	case key.state == p.sentRoot.state && rests < knowledgeDelay:
-		s.loop.WakeIn(knowledgeDelay - rests)
+	case key.state == p.sentRoot.state && quiet < knowledgeDelay:
+		s.loop.WakeIn(knowledgeDelay - quiet)
 		return
 	case key.state == p.sentRoot.state && key.hub == p.sentRoot.hub && s.gathersKnowledge(p, now):
 		return
@@ -127,7 +127,7 @@ func (s *Manager) gathersKnowledge(p *Peer, now time.Time) bool {
 	if len(s.members) <= smallMesh || len(s.peers) == 1 || p.passOn || p.ID == s.hub {
 		return false
 	}
-	return s.delays(p, gatherTime/2+gatherTime*time.Duration(s.self[0])/256, now)
+	return s.delayRoot(p, gatherTime/2+gatherTime*time.Duration(s.self[0])/256, now)
 }
 
 // lacksOnlyJournals reports whether a peer has got all announcements, and acknowledged all but those of journals.
@@ -234,7 +234,7 @@ func (p *Peer) compareLater() {
 // noteEqual notes that the peer has the same tree as this node.
 func (p *Peer) noteEqual() {
 	p.WasEqual, p.InOrder, p.Compared, p.diffObsolete = true, true, true, true
-	p.untaken, p.confirming, p.seenAsks = untaken{}, nil, nil
+	p.untaken, p.confirming, p.deferredAsks = untaken{}, nil, nil
 	clear(p.theirs)
 	p.dropHeld()
 }

@@ -9,8 +9,8 @@ import (
 	"resonate/syncproto"
 )
 
-// A sendBatch collects the announcements that are sent to a peer together.
-type sendBatch struct {
+// A announceRound collects the announcements that are sent to a peer together.
+type announceRound struct {
 	s      *Manager
 	p      *Peer
 	list   []syncproto.Announcement
@@ -20,78 +20,80 @@ type sendBatch struct {
 	loads  bool // some files are still to be read
 }
 
-func (s *Manager) beginRound(p *Peer, budget int) *sendBatch {
+func (s *Manager) beginRound(p *Peer, budget int) *announceRound {
 	_ = s.catalog.WriteAhead()
-	return &sendBatch{s: s, p: p, budget: budget, room: p.room()}
+	return &announceRound{s: s, p: p, budget: budget, room: p.room()}
 }
 
 // sendRound announces the next paths, up to an operation.
 func (s *Manager) sendRound(p *Peer, budget int) {
-	o := s.beginRound(p, budget)
+	r := s.beginRound(p, budget)
 	paths := 0 // often one, between the moves of many files
-	for paths < min(len(p.out), maxRound) && !p.out[paths].single() {
+	for paths < min(len(p.out), maxRound) && !p.out[paths].isMessage() {
 		paths++
 	}
-	o.list = make([]syncproto.Announcement, 0, paths)
-	for n := 0; n == 0 || n < maxRound && len(p.out) > 0 && !p.out[0].single() && !o.ends(); {
-		if files := o.addFurther(); files > 0 {
+	r.list = make([]syncproto.Announcement, 0, paths)
+	for n := 0; n == 0 || n < maxRound && len(p.out) > 0 && !p.out[0].isMessage() && !r.isFull(); {
+		if files := r.addFurther(); files > 0 {
 			n += files
 		} else if path, inline, withFiles := p.dequeue(); withFiles {
-			n += o.addDirectory(path)
+			n += r.addDirectory(path)
 		} else {
-			o.addPath(path, inline)
+			r.addPath(path, inline)
 			n++
 		}
 	}
-	o.send()
+	r.send()
 }
 
 // ends reports whether further paths should wait for another round, which has room for their contents.
-func (o *sendBatch) ends() bool { return (o.bytes >= o.budget || o.p.full()) && !o.p.hasUrgent() }
+func (r *announceRound) isFull() bool {
+	return (r.bytes >= r.budget || r.p.inlineFull()) && !r.p.hasUrgent()
+}
 
 // send sends the announcements of a round, behind those of earlier rounds.
-func (o *sendBatch) send() {
-	p := o.p
+func (r *announceRound) send() {
+	p := r.p
 	p.lastSent = time.Now()
-	if o.loads || p.loading > 0 {
+	if r.loads || p.loading > 0 {
 		p.loading++
-		p.loadBytes += o.bytes
-		p.loads <- load{list: o.list, bytes: o.bytes}
+		p.loadBytes += r.bytes
+		p.loads <- load{list: r.list, bytes: r.bytes}
 		return
 	}
-	for m := range syncproto.SplitAnnouncements(o.list, announceSize) {
+	for m := range syncproto.SplitAnnouncements(r.list, announceSize) {
 		p.transmit(m)
 	}
 }
 
 // addPath adds the synced version of a path to a round, or the one that waits to replace it. It returns the
 // announcement, which is valid until the next call; nil if the peer needs none.
-func (o *sendBatch) addPath(path string, inline bool) *syncproto.Announcement {
-	a := o.addVersion(path, inline)
-	if v, waits := o.s.o.Waiting.Get(path); a != nil && waits {
+func (r *announceRound) addPath(path string, inline bool) *syncproto.Announcement {
+	a := r.addVersion(path, inline)
+	if v, waits := r.s.o.Waiting.Get(path); a != nil && waits {
 		a.SetBlocks(v.Blocks)
-	} else if a != nil && o.s.catalog.Record(path) != nil {
-		o.s.describe(o.p, a)
+	} else if a != nil && r.s.catalog.Record(path) != nil {
+		r.s.describe(r.p, a)
 	}
 	return a
 }
 
 // addVersion is addPath without the details that describe adds.
-func (o *sendBatch) addVersion(path string, inline bool) *syncproto.Announcement {
-	s, p := o.s, o.p
+func (r *announceRound) addVersion(path string, inline bool) *syncproto.Announcement {
+	s, p := r.s, r.p
 	e, edit := s.o.Waiting.Newest(path), p.takeEdit(path) && p.admitsEdits()
 	if announced, ok := p.theirs[path]; e == nil || p.hides(e) || ok && announced == e.Hash() || s.work.Withholds(path, e) {
 		return nil
 	}
 	p.seq++
-	o.list = append(o.list, syncproto.Announcement{Seq: p.seq, Path: path, Entry: e, Edit: edit})
-	a, u := &o.list[len(o.list)-1], unacked{path: path, edit: edit, batched: p.inBatch}
+	r.list = append(r.list, syncproto.Announcement{Seq: p.seq, Path: path, Entry: e, Edit: edit})
+	a, u := &r.list[len(r.list)-1], unacked{path: path, edit: edit, batched: p.inBatch}
 	if n := s.o.Notes.Get(path); n != nil {
 		a.Vacated = n.Vacated(s.tree)
 	}
 	if a.Database = s.work.DatabaseDigest(path, e); !s.o.Waiting.Has(path, e) { // else the peer asks for its content
 		a.Supply = s.supplyOf(p, a)
-		u.inlineBytes = o.addContent(a, inline)
+		u.inlineBytes = r.addContent(a, inline)
 	}
 	if u.batched {
 		p.batched++
@@ -100,30 +102,30 @@ func (o *sendBatch) addVersion(path string, inline bool) *syncproto.Announcement
 		p.unackedEdits++
 		p.editBytes += u.inlineBytes
 	}
-	o.count(u.inlineBytes)
-	o.bytes += announceCost
+	r.count(u.inlineBytes)
+	r.bytes += announceCost
 	p.unacked[p.seq] = u
 	p.sent.Announce(path, progress.Of(e))
 	return a
 }
 
 // count counts bytes of contents that were added to a round.
-func (o *sendBatch) count(bytes int) {
-	if o.p.inlineBytes < maxInline && o.p.inlineBytes+bytes >= maxInline {
-		o.p.filledAt = time.Now()
+func (r *announceRound) count(bytes int) {
+	if r.p.inlineBytes < maxInline && r.p.inlineBytes+bytes >= maxInline {
+		r.p.filledAt = time.Now()
 	}
-	o.p.inlineBytes += bytes
-	o.room -= bytes
-	o.bytes += bytes
+	r.p.inlineBytes += bytes
+	r.room -= bytes
+	r.bytes += bytes
 }
 
 // addContent adds the content of a small file to its announcement, if there is room, and returns its size. Unless read
 // is true, only a content that is in memory is added.
-func (o *sendBatch) addContent(a *syncproto.Announcement, read bool) int {
-	s, p, e := o.s, o.p, a.Entry
+func (r *announceRound) addContent(a *syncproto.Announcement, read bool) int {
+	s, p, e := r.s, r.p, a.Entry
 	room := 0
-	if dir, _ := merkle.SplitPath(a.Path); p.takesInline() && o.bytes < o.budget && !p.mayHaveFiles(dir) {
-		room = o.room
+	if dir, _ := merkle.SplitPath(a.Path); p.takesInline() && r.bytes < r.budget && !p.mayHaveFiles(dir) {
+		room = r.room
 	}
 	if a.Edit && !p.Indirect && e.Size > int64(room) {
 		room = p.editRoom()
@@ -137,7 +139,7 @@ func (o *sendBatch) addContent(a *syncproto.Announcement, read bool) int {
 		a.Data = data
 		return len(data)
 	case read && fitsInline(e) && e.Size <= int64(room) && s.catalog.CurrentDisk(a.Path).Kind == merkle.File:
-		a.Data, o.loads = toLoad, true
+		a.Data, r.loads = toLoad, true
 		return int(e.Size)
 	}
 	return 0

@@ -11,8 +11,8 @@ import (
 // bundledCost is how many bytes a file in a bundle counts beside its content, among those in flight.
 const bundledCost = 64
 
-// bareCost is what it counts without its content. The peer then keeps a state for each file, which maxHeardOf bounds.
-const bareCost = maxInline / maxHeardOf
+// bareCost is what it counts without its content. The peer then keeps a state for each file, which maxUnackedRemote bounds.
+const bareCost = maxInline / maxUnackedRemote
 
 // announceWithFiles queues a directory for announcement, and all files in it that fit a bundle.
 func (a *outbox) announceWithFiles(dir string) {
@@ -79,23 +79,23 @@ func bundling(s *Manager, p *Peer) func(path string, e *merkle.Entry) {
 
 // announceSubtree announces all at and below a path, where the peer has nothing.
 func (s *Manager) announceSubtree(p *Peer, top string) {
-	ask := bundling(s, p)
+	announce := bundling(s, p)
 	if e := s.tree.Get(top); e != nil {
-		ask(top, e)
+		announce(top, e)
 	}
 	if !p.mayHaveFiles(top) {
 		for path, e := range s.tree.All(top) {
-			ask(path, e)
+			announce(path, e)
 		}
 		return
 	}
 	for dir := range s.tree.Parents(top) { // the peer reads a directory when it hears of it, and then needs all its files
 		if e := s.tree.Get(dir); e != nil {
-			ask(dir, e)
+			announce(dir, e)
 		}
 		for name, e := range s.tree.Children(dir) {
 			if path := merkle.Join(dir, name); e != nil && s.tree.Below(path).State.IsZero() {
-				ask(path, e)
+				announce(path, e)
 			}
 		}
 	}
@@ -103,18 +103,18 @@ func (s *Manager) announceSubtree(p *Peer, top string) {
 
 // addDirectory adds a directory to a round, with its small files: in its announcement if the peer can take them so,
 // and else behind it. It returns how many entries these are.
-func (o *sendBatch) addDirectory(dir string) int {
-	s, p := o.s, o.p
+func (r *announceRound) addDirectory(dir string) int {
+	s, p := r.s, r.p
 	files := s.tree.Bundle(dir)
 	paths := files.Paths(dir)
-	room, a := o.bundleRoom(dir), o.addPath(dir, true)
+	room, a := r.bundleRoom(dir), r.addPath(dir, true)
 	var alone []string
 	for i, path := range paths {
 		_, queued := p.queued[path]
 		f := files[i]
-		switch data, atHand := o.contentOf(path, &f); {
+		switch data, available := r.contentOf(path, &f); {
 		case queued: // it has changed since, or has come later
-		case a == nil || !a.Entry.IsDir() || !atHand || len(a.Files) == merkle.MaxBundle || int(f.Size)+bundledCost > room:
+		case a == nil || !a.Entry.IsDir() || !available || len(a.Files) == merkle.MaxBundle || int(f.Size)+bundledCost > room:
 			alone = append(alone, path)
 		default:
 			if a.Files == nil {
@@ -125,14 +125,14 @@ func (o *sendBatch) addDirectory(dir string) int {
 		}
 	}
 	if a != nil && len(a.Files) > 0 {
-		o.countBundle(a, dir)
+		r.countBundle(a, dir)
 		if p.takesFurther() && len(alone) >= minFurther {
 			p.queueFirst(alone)
 			return 1 + len(a.Files)
 		}
 	}
-	for ; len(alone) > 0 && !o.ends(); alone = alone[1:] {
-		o.addPath(alone[0], true)
+	for ; len(alone) > 0 && !r.isFull(); alone = alone[1:] {
+		r.addPath(alone[0], true)
 	}
 	p.queueFirst(alone)
 	return 1 + len(paths)
@@ -149,42 +149,42 @@ func (a *outbox) queueFirst(paths []string) {
 }
 
 // countBundle notes that the files of an announcement are in flight. The progress counts them under the given path.
-func (o *sendBatch) countBundle(a *syncproto.Announcement, counted string) {
-	u := o.p.unacked[a.Seq]
+func (r *announceRound) countBundle(a *syncproto.Announcement, counted string) {
+	u := r.p.unacked[a.Seq]
 	u.files, u.inlineBytes, u.counted = a.Files, int(a.Files.Bytes())+len(a.Files)*bundledCost, counted
-	if o.s.mayHaveBundle(o.p, a.Path, a.Files) {
+	if r.s.mayHaveBundle(r.p, a.Path, a.Files) {
 		a.Contents, u.inlineBytes = nil, len(a.Files)*bareCost
 	}
-	o.p.unacked[a.Seq] = u
-	o.p.sent.Announce(counted, progress.OfBundle(a.Files))
-	o.count(u.inlineBytes)
+	r.p.unacked[a.Seq] = u
+	r.p.sent.Announce(counted, progress.OfBundle(a.Files))
+	r.count(u.inlineBytes)
 	for i, data := range a.Contents {
-		o.loads = o.loads || len(data) < int(a.Files[i].Size)
+		r.loads = r.loads || len(data) < int(a.Files[i].Size)
 	}
 }
 
 // bundleRoom returns how many bytes of files may go with a directory.
-func (o *sendBatch) bundleRoom(dir string) int {
-	p := o.p
-	if p.IsStore || p.inBatch || o.s.lazy[p.ID] || !p.takesInline() || len(dir) > syncproto.MaxBundlePath {
+func (r *announceRound) bundleRoom(dir string) int {
+	p := r.p
+	if p.IsStore || p.inBatch || r.s.lazy[p.ID] || !p.takesInline() || len(dir) > syncproto.MaxBundlePath {
 		return 0
 	}
 	// This may be more than is left of the budget and of maxInline: a whole bundle is cheaper than its parts.
-	return min(syncproto.MaxBundleBytes, o.room, 2*o.budget)
+	return min(syncproto.MaxBundleBytes, r.room, 2*r.budget)
 }
 
 // contentOf returns the bytes of a file, or none if these are still to be read. ok is false if the file must be
 // announced by itself, if at all.
-func (o *sendBatch) contentOf(path string, f *merkle.BundledFile) (data []byte, ok bool) {
-	if _, announced := o.p.theirs[path]; announced || o.s.work.Withholds(path, nil) || !o.s.folder.Rules.MaySend(path) {
+func (r *announceRound) contentOf(path string, f *merkle.BundledFile) (data []byte, ok bool) {
+	if _, announced := r.p.theirs[path]; announced || r.s.work.Withholds(path, nil) || !r.s.folder.Rules.MaySend(path) {
 		return nil, false
 	}
-	data = o.s.Inline.data[path]
-	return data, int64(len(data)) == f.Size || o.s.catalog.CurrentDisk(path).Kind == merkle.File
+	data = r.s.Inline.data[path]
+	return data, int64(len(data)) == f.Size || r.s.catalog.CurrentDisk(path).Kind == merkle.File
 }
 
-// filesOwed returns the files that go, or went, with the announcement of a directory and are not acknowledged.
-func (s *Manager) filesOwed(p *Peer) (paths []string) {
+// pendingBundledFiles returns the files that go, or went, with the announcement of a directory and are not acknowledged.
+func (s *Manager) pendingBundledFiles(p *Peer) (paths []string) {
 	for dir := range p.withFiles {
 		paths = append(paths, s.tree.Bundle(dir).Paths(dir)...)
 	}

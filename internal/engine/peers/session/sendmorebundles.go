@@ -26,22 +26,22 @@ func (p *Peer) takesFurther() bool { return !p.IsStore && !p.wantsNotices }
 
 // addFurther adds the run of files at the head of the queue to a round, and returns how many they are. It returns 0 if
 // the head is to be announced by itself.
-func (o *sendBatch) addFurther() int {
-	p := o.p
+func (r *announceRound) addFurther() int {
+	p := r.p
 	if !p.out[0].further || !p.takesFurther() {
 		return 0
 	}
 	dir, _ := merkle.SplitPath(p.out[0].path)
-	files, contents := o.run(dir)
-	if len(files) < minFurther || p.IsQueued(dir) || !o.s.tree.Get(dir).IsDir() { // a queued version must not overtake
+	files, contents := r.furtherBundle(dir)
+	if len(files) < minFurther || p.IsQueued(dir) || !r.s.tree.Get(dir).IsDir() { // a queued version must not overtake
 		return 0
 	}
-	a := o.addVersion(dir, false) // counting what is below it would hash the whole directory again
+	a := r.addVersion(dir, false) // counting what is below it would hash the whole directory again
 	if a == nil {
 		return 0
 	}
 	a.Files, a.Contents = files, contents
-	o.countBundle(a, p.out[0].path)
+	r.countBundle(a, p.out[0].path)
 	for range files {
 		p.dequeue()
 	}
@@ -49,22 +49,19 @@ func (o *sendBatch) addFurther() int {
 }
 
 // run returns as many files from the head of the queue as can be a further bundle of dir, and their contents.
-func (o *sendBatch) run(dir string) (files merkle.Bundle, contents [][]byte) {
-	room, bundler := o.bundleRoom(dir), o.s.tree.Bundler()
-	for _, item := range o.p.out[:min(len(o.p.out), merkle.MaxBundle)] {
+func (r *announceRound) furtherBundle(dir string) (files merkle.Bundle, contents [][]byte) {
+	room, bundler := r.bundleRoom(dir), r.s.tree.Bundler()
+	for _, item := range r.p.out[:min(len(r.p.out), merkle.MaxBundle)] {
 		above, _ := merkle.SplitPath(item.path)
 		f, fits := bundler.File(item.path)
 		if !item.further || above != dir || !fits || len(files) > 0 && f.Name <= files[len(files)-1].Name {
 			break
 		}
-		data, atHand := o.contentOf(item.path, &f)
-		if room -= int(f.Size) + bundledCost; !atHand || room < 0 || o.p.editAt(item.path) >= 0 {
+		data, available := r.contentOf(item.path, &f)
+		if room -= int(f.Size) + bundledCost; !available || room < 0 || r.p.editAt(item.path) >= 0 {
 			break
 		}
 		files, contents = append(files, f), append(contents, data)
 	}
 	return files, contents
 }
-
-// UsesNotices reports whether this node has a mount, or passes notices on to a peer that has one.
-func (s *Manager) UsesNotices() bool { return s.mounted || s.SendsNotices() }

@@ -146,14 +146,6 @@ func (p *Peer) toAsk(found syncproto.Found) []string {
 	return ask
 }
 
-// askAgain forgets that a send-only peer has announced a path, so that it is asked for it again.
-func (p *Peer) askAgain(path string) {
-	if p.SendOnly {
-		delete(p.theirs, path)
-		p.caughtUp = noRoot
-	}
-}
-
 // catchUp checks whether this node has all that a send-only peer has, and notes it if so.
 func (s *Manager) catchUp(p *Peer) {
 	switch {

@@ -9,8 +9,8 @@ import (
 	"resonate/merkle"
 )
 
-// TestUntakenIsListedOnce has two peers tell of the same file, and of more than is listed.
-func TestUntakenIsListedOnce(t *testing.T) {
+// TestUnappliedPathOfSeveralPeersIsListedOnce has two peers tell of the same file, and of more than is listed.
+func TestUnappliedPathOfSeveralPeersIsListedOnce(t *testing.T) {
 	s := &Manager{tree: new(merkle.Tree)}
 	s.peers = make(map[merkle.NodeID]*Peer)
 	for id, of := range map[byte]untaken{1: {[]string{"a", "b"}, 2}, 2: {[]string{"b", "c"}, 7}} {

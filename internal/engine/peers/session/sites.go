@@ -22,8 +22,8 @@ import (
 
 // The timing of sites.
 const (
-	speakAfter = 2 * time.Second // after the start: by then the node has met its site
-	betterFor  = 5 * time.Second // how long a node must be better connected than the speaker
+	electionDelay = 2 * time.Second // after the start: by then the node has met its site
+	takeoverDelay = 5 * time.Second // how long a node must be better connected than the speaker
 
 	// A node announces to an indirect peer after announceAfter, and a millisecond later for each path.
 	announceAfter = 3 * time.Second
@@ -51,11 +51,11 @@ type route struct {
 
 // outranks reports whether node a is a better speaker for a site than b.
 func outranks(a merkle.NodeID, s syncproto.Site, b merkle.NodeID, t syncproto.Site) bool {
-	return cmp.Or(better(s, t), compareIDs(a, b)) > 0
+	return cmp.Or(compareRanks(s, t), compareIDs(a, b)) > 0
 }
 
 // better compares two nodes of a site by how well they are connected with the others.
-func better(s, t syncproto.Site) int {
+func compareRanks(s, t syncproto.Site) int {
 	return cmp.Or(cmp.Compare(s.Sites, t.Sites), cmp.Compare(s.Nodes, t.Nodes), cmp.Compare(t.Away, s.Away))
 }
 
@@ -68,7 +68,7 @@ func (s *Manager) ElectGateway(now time.Time) {
 	if now.Sub(s.sites.elected) >= time.Second || s.sites.elected.IsZero() {
 		s.sites.elected = now
 		own := s.rankNow()
-		if own.IsGateway = s.speaks(own, now); own != s.sites.rank {
+		if own.IsGateway = s.shouldBeGateway(own, now); own != s.sites.rank {
 			s.sites.rank = own
 			for _, p := range s.peers {
 				s.sendRank(p)
@@ -123,10 +123,10 @@ func (s *Manager) rankNow() syncproto.Site {
 
 // speaks reports whether this node, with the given rank, is the speaker of its site. A speaker goes on until a better
 // node speaks.
-func (s *Manager) speaks(own syncproto.Site, now time.Time) bool {
-	var outranked bool         // another node of the site is a better speaker
-	var spoken, overruled bool // another node speaks; and it is a better speaker
-	best := own.Relays         // this node is better connected than every speaker
+func (s *Manager) shouldBeGateway(own syncproto.Site, now time.Time) bool {
+	var outranked bool             // another node of the site is a better speaker
+	var hasGateway, overruled bool // another node speaks; and it is a better speaker
+	best := own.Relays             // this node is better connected than every speaker
 	for _, p := range s.peers {
 		if p.Site != s.o.Site || !p.Rank.Relays {
 			continue
@@ -134,30 +134,30 @@ func (s *Manager) speaks(own syncproto.Site, now time.Time) bool {
 		ahead := !own.Relays || outranks(p.ID, p.Rank, s.self, own)
 		outranked = outranked || ahead
 		if p.Rank.IsGateway {
-			spoken, overruled = true, overruled || ahead
-			best = best && better(own, p.Rank) > 0
+			hasGateway, overruled = true, overruled || ahead
+			best = best && compareRanks(own, p.Rank) > 0
 		}
 	}
 	switch {
 	case s.sites.rank.IsGateway:
 		return !overruled
-	case !spoken && !outranked:
-		return s.speaksAfter(0, now)
-	case !spoken: // another is about to
-		return s.speaksAfter(speakAfter, now)
+	case !hasGateway && !outranked:
+		return s.isCandidateFor(0, now)
+	case !hasGateway: // another is about to
+		return s.isCandidateFor(electionDelay, now)
 	case best && !outranked:
-		return s.speaksAfter(betterFor, now)
+		return s.isCandidateFor(takeoverDelay, now)
 	}
 	s.sites.candidateSince = time.Time{}
 	return false
 }
 
-// speaksAfter reports whether this node has been the one to speak for so long.
-func (s *Manager) speaksAfter(long time.Duration, now time.Time) bool {
+// isCandidateFor reports whether this node has been the one to speak for so long.
+func (s *Manager) isCandidateFor(d time.Duration, now time.Time) bool {
 	if s.sites.candidateSince.IsZero() {
 		s.sites.candidateSince = now
 	}
-	wait := max(long-now.Sub(s.sites.candidateSince), speakAfter-now.Sub(s.started))
+	wait := max(d-now.Sub(s.sites.candidateSince), electionDelay-now.Sub(s.started))
 	if wait > 0 {
 		s.loop.WakeIn(max(wait, time.Second))
 		return false
@@ -202,12 +202,12 @@ func (s *Manager) Sites() []control.Site {
 		return nil
 	}
 	list := []control.Site{{Name: s.o.Site}}
-	add := func(name string, id merkle.NodeID, speaks bool) {
+	add := func(name string, id merkle.NodeID, isGateway bool) {
 		at := slices.IndexFunc(list, func(site control.Site) bool { return site.Name == name })
 		if at < 0 {
 			at, list = len(list), append(list, control.Site{Name: name})
 		}
-		if list[at].Nodes++; speaks {
+		if list[at].Nodes++; isGateway {
 			list[at].By = append(list[at].By, id.String())
 		}
 	}

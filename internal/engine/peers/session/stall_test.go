@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestOwnStallIsNoSilence(t *testing.T) {
+func TestStallOfThisProcessDoesNotMakeAPeerAbsent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		before := time.Now().Add(-time.Minute)
 		s := Silence{since: before}

@@ -157,7 +157,7 @@ func (s *Manager) HasUnsentAt(p *Peer, covers func(string) bool) bool {
 		}
 	}
 	return slices.ContainsFunc(p.out, func(o outgoing) bool { return o.covers(covers) }) ||
-		slices.ContainsFunc(s.filesOwed(p), covers)
+		slices.ContainsFunc(s.pendingBundledFiles(p), covers)
 }
 
 // PeerHas reports whether the tree of a connected peer has the version e of path, and how this node knows. Whether the
