@@ -11,32 +11,47 @@ import (
 	"resonate/syncproto"
 )
 
+// This file has the queue through which a peer learns of this node's changes. Each peer has its own outbox, in which a
+// path passes these states:
+//
+//   - Queued. Announce adds the path to out, unless it is there already. The version is looked up only when the path
+//     leaves the queue, so many changes of a path cost one announcement.
+//   - Sent. Pump takes a round of paths from the head of the queue (sendbatch.go). Each announcement gets a sequence
+//     number, and stays in unacked. If small files must be read for it, a worker reads them and sends the round.
+//   - Acknowledged. The peer has applied or dropped the version, and acked removes it.
+//
+// The queue also holds messages that must keep their place among the announcements, such as moves and the answers to
+// barriers. They are sent only after the worker has sent all earlier rounds. flowcontrol.go decides how fast the queue
+// is sent and what may overtake it, and forward.go when it is held back.
+//
+// The outbox ends with its session. The next session finds what was not delivered by comparing the trees.
+
 const (
-	maxRound     = 512       // announcements encoded at a time
-	announceSize = 256 << 10 // bytes in one message
-	announceCost = 128       // about the bytes of an announcement without content
+	maxRound     = 512       // the most paths in one round
+	announceSize = 256 << 10 // the size at which a round is split into several messages
+	announceCost = 128       // the estimated size of an announcement without content
 )
 
 // An outbox has the announcements to one peer, from when they are queued until they are acknowledged.
 type outbox struct {
-	out           []outgoing      // to be sent, oldest first
+	out           []outgoing      // the queue, oldest first
 	queued        map[string]bool // the paths in out; true: the bytes of a small file may be sent inline
 	withFiles     map[string]bool // the directories in out whose small files are announced with them
 	seq           uint64
 	unacked       map[uint64]unacked
-	inlineBytes   int       // bytes in unacked
-	filledAt      time.Time // when they last reached maxInline
+	inlineBytes   int       // the bytes of file contents in unacked
+	filledAt      time.Time // when inlineBytes last reached maxInline
 	lastAck       time.Time // when the peer last acknowledged something
 	lastSent      time.Time // when something was last announced
 	extraUnacked  int       // extra announcements allowed in unacked, because the peer is stuck
-	loads         chan load // batches whose files must be read first
-	loading       int       // batches that loadAndSend has not sent yet
+	loads         chan load // rounds that loadAndSend is to read files for, and send
+	loading       int       // how many loads are queued or being sent
 	SendOnly      bool      // the peer only sends: it gets no announcements
-	queuedAnswers int       // how many of its barriers are in out
-	inBatch       bool      // a batch is being sent to it
+	queuedAnswers int       // how many answers to the peer's barriers are in out
+	inBatch       bool      // the start of a batch was sent, and its end was not
 	batched       int       // how many in unacked belong to batches
 	deferred      bool      // all of out is deferred: see forward.go
-	deferredAt    time.Time // when the last of it was added
+	deferredAt    time.Time // when the last deferred item was added
 	sent          progress.Outgoing
 	uploads       uploads
 	noticeState
@@ -44,10 +59,11 @@ type outbox struct {
 	priorityState
 }
 
-// A load is announcements whose small files are still to be read, or notices that must not overtake such.
+// A load is work for loadAndSend: either a round whose small files are still to be read, or notices that must not
+// overtake an earlier round.
 type load struct {
 	list    []syncproto.Announcement
-	bytes   int // about as many as list takes when it is sent
+	bytes   int // the estimated size of list when it is sent
 	notices []syncproto.Notice
 }
 
@@ -58,7 +74,8 @@ func (a *outbox) push(o outgoing) {
 	a.noteQueued(o.path)
 }
 
-// dequeue takes the path at the head of the queue, and returns how it was queued.
+// dequeue removes the path at the head of the queue. inline says whether its content may be sent with it, and withFiles
+// whether it is a directory whose small files are to be bundled.
 func (a *outbox) dequeue() (path string, inline, withFiles bool) {
 	path, a.out = a.out[0].path, a.out[1:]
 	inline, withFiles = a.queued[path], a.withFiles[path]
@@ -77,13 +94,13 @@ type outgoing struct {
 	batch  *syncproto.Batch
 	other  syncproto.Message
 
-	further bool           // the path is a new file that may go in a further bundle of its directory
+	further bool           // the path is a new file that may be bundled: see sendmorebundles.go
 	size    progress.Count // see countOf
 	sized   bool
 	urgent  bool // somebody waits for this message
 }
 
-// single reports whether o is a message of its own.
+// isMessage reports whether o is sent as a message of its own. Otherwise it is a path, which is announced in a round.
 func (o outgoing) isMessage() bool {
 	return o.op != nil || o.passed != nil || o.batch != nil || o.other != nil
 }
@@ -101,13 +118,13 @@ type unacked struct {
 	outgoing
 	inlineBytes int           // bytes of content that were sent with it
 	edit        bool          // it was sent as an edit
-	files       merkle.Bundle // that went with a directory
-	counted     string        // the path under which the progress counts these
+	files       merkle.Bundle // the files that were bundled with a directory
+	counted     string        // the path under which the progress counts files
 	batched     bool          // it is part of a batch, which the peer handles only when complete
 	missed      bool          // the peer has asked for its content, which a user has overwritten
 }
 
-// NoteMissed notes that the peer has asked for the content of a path, and did not get it.
+// NoteMissed records that the peer has asked for the content of an unacknowledged path, and did not get it.
 func (a *outbox) NoteMissed(path string) {
 	for seq, u := range a.unacked {
 		if u.path == path {
@@ -117,8 +134,8 @@ func (a *outbox) NoteMissed(path string) {
 	}
 }
 
-// Unconfirmed returns the paths that p has not acknowledged, each with whether it has asked for the content without
-// getting it. p may be nil.
+// Unconfirmed returns the paths that p has not acknowledged. The value is true if p has asked for the content and did
+// not get it. p may be nil.
 func (p *Peer) Unconfirmed() map[string]bool {
 	if p == nil {
 		return nil
@@ -130,7 +147,8 @@ func (p *Peer) Unconfirmed() map[string]bool {
 	return paths
 }
 
-// maxLoading is how many batches may be queued for reading or being read.
+// maxLoading is how many loads may be pending for one peer. It is also the capacity of outbox.loads, so the loop never
+// blocks on that channel.
 const maxLoading = 2
 
 func newOutbox() outbox {
@@ -140,8 +158,8 @@ func newOutbox() outbox {
 	}
 }
 
-// Announce queues path for announcement. With inline, the bytes of a small file are sent with it. That is useless if
-// the peer probably has them.
+// Announce queues path for announcement, unless the peer is send-only. With inline, a small file is read and sent with
+// it. Pass false if the peer probably has the content.
 func (a *outbox) Announce(path string, inline bool) {
 	if a.SendOnly {
 		return
@@ -158,8 +176,9 @@ func (a *outbox) Announce(path string, inline bool) {
 // MaxUnanswered is how many barriers of a peer may wait for their answers.
 const MaxUnanswered = 256
 
-// QueuePassed queues the answer to a peer's barrier, behind all that is queued now and that the peer asks for. It drops
-// the answer if very many are queued already: the peer would give up long before it arrives.
+// QueuePassed queues the answer to a peer's barrier, behind all that is queued now. If the barrier concerns only one
+// path or subtree, and overtaking is allowed, the answer goes right behind the items for those paths. The answer is
+// dropped if MaxUnanswered are queued already, because the peer would give up long before it arrives.
 func (p *Peer) QueuePassed(m *syncproto.Barrier) {
 	if p.queuedAnswers >= MaxUnanswered {
 		return
@@ -174,7 +193,8 @@ func (p *Peer) QueuePassed(m *syncproto.Barrier) {
 	p.push(answer)
 }
 
-// behind returns the place in the queue that follows the versions of path, and with below those of the paths below it.
+// indexAfter returns the index in out after the last item that concerns path or a path below it, or 0 if there is none.
+// Unless below is true, it also returns 0 if path itself is neither queued nor part of a queued bundle.
 func (a *outbox) indexAfter(path string, below bool) int {
 	dir, _ := merkle.SplitPath(path)
 	bundled, covers := a.withFiles[dir], folder.Below(path)
@@ -192,6 +212,7 @@ func (a *outbox) indexAfter(path string, below bool) int {
 // QueueMessage queues a message behind all that is queued now.
 func (a *outbox) QueueMessage(m syncproto.Message) { a.push(outgoing{other: m, urgent: true}) }
 
+// acked removes an acknowledged announcement or operation, and releases its share of the flow control limits.
 func (a *outbox) acked(seq uint64) {
 	u := a.unacked[seq]
 	a.inlineBytes -= u.inlineBytes
@@ -224,7 +245,7 @@ func (s *Manager) Pump(p *Peer) {
 	}
 }
 
-// sendInOrder sends from the head of the queue, until that has to wait.
+// sendInOrder sends items from the head of the queue, until the queue is empty or flow control stops it.
 func (s *Manager) sendInOrder(p *Peer) {
 	for len(p.out) > 0 && p.loading < maxLoading && !p.Congested() {
 		if s.sendAudience(p); p.noticesDue {
@@ -245,7 +266,7 @@ func (s *Manager) sendInOrder(p *Peer) {
 			s.sendRound(p, budget)
 			continue
 		case p.loading > 0:
-			return // what came before it is still to be sent
+			return // the message would overtake a round that loadAndSend has yet to send
 		case o.op != nil:
 			p.seq++
 			p.unacked[p.seq] = unacked{outgoing: o}

@@ -8,16 +8,20 @@ import (
 	"resonate/syncproto"
 )
 
-// An announcement says whether this node can supply the content. A lazy peer is also informed if that is still on its
-// way to a second machine. It then keeps the previous version, which it can still read if this node leaves.
+// This file sets the mark by which an announcement says whether this node can supply the content.
+//
+// A lazy peer does not download new versions. If it gave up its previous version while the writer has the only copy of
+// the new one, it could read neither after the writer has left. So the writer marks the version as uploading while it
+// is on its way to a peer that downloads it. The lazy peer keeps the previous version until there is a second supplier,
+// or endUploads reports that the uploads have ended or stalled.
 
-// uploadTimeout is how long a peer may take to show that it is fetching what it was announced.
+// uploadTimeout is how long uploads may show no progress before they count as stalled.
 const uploadTimeout = 2 * workReportInterval
 
 // uploads are the transfers that a lazy peer waits for.
 type uploads struct {
-	to      []*Peer   // empty: there are none
-	advance time.Time // when one was last begun, or seen to go on
+	to      []*Peer   // the peers that are downloading; empty: the lazy peer waits for nothing
+	advance time.Time // when an upload last began or made progress
 }
 
 // supplyOf returns the Supply of an announcement to p.
@@ -34,7 +38,8 @@ func (s *Manager) supplyOf(p *Peer, a *syncproto.Announcement) syncproto.Availab
 	return syncproto.SupplyUsual
 }
 
-// noteUpload reports whether a content of this node is on its way to a second machine. If so, p waits for that.
+// noteUpload reports whether a announces a version of this node that a downloading peer may still lack. If so, it adds
+// those peers to the uploads that the lazy peer p waits for.
 func (s *Manager) noteUpload(p *Peer, a *syncproto.Announcement) bool {
 	arrivesAtOnce := a.Edit && fitsInline(a.Entry)
 	if arrivesAtOnce || a.Entry.Version.Origin().Node != s.self {
@@ -54,7 +59,7 @@ func (s *Manager) noteUpload(p *Peer, a *syncproto.Announcement) bool {
 	return true
 }
 
-// Downloaders returns the present peers that download what they are announced.
+// Downloaders returns the peers that download each announced file and are not absent.
 func (s *Manager) Downloaders() (list []*Peer) {
 	now := time.Now()
 	for id, p := range s.peers {
@@ -65,10 +70,11 @@ func (s *Manager) Downloaders() (list []*Peer) {
 	return list
 }
 
+// hasAckedAll reports whether the trees were equal once, and the peer has acknowledged all changes since.
 func (p *Peer) hasAckedAll() bool { return p.WasEqual && !p.HasUnsent() }
 
-// endUploads ends the wait of a lazy peer when the uploads are complete, or have stalled. One whose session has ended
-// counts as stalled only after a while: this node may be about to stop.
+// endUploads notifies the lazy peer p when the uploads that it waits for are complete, or have stalled. An upload whose
+// session has ended also counts as stalled only after uploadTimeout, because this node may be about to stop.
 func (s *Manager) endUploads(p *Peer, now time.Time) {
 	u := &p.uploads
 	if len(u.to) == 0 {

@@ -2,23 +2,25 @@ package session
 
 import "time"
 
+// This file measures the difference between a peer's clock and this machine's, from the times in hellos and roots.
+
 const (
-	// SkewStep is the least change of a skew that counts. Less may be the delay of a message, and the times of a peer's
-	// versions must not wander between a list and a restore.
+	// SkewStep is the smallest change of a skew that is taken into account. A smaller one may be only the delay of a
+	// message, and the times of a peer's versions must not shift between listing and restoring them.
 	SkewStep = 2 * time.Second
-	// muchSkew is the skew from which on it is reported.
+	// muchSkew is the smallest skew that is reported to the user.
 	muchSkew = time.Minute
 )
 
-// A Skew follows how far a peer's clock is from this machine's. The zero value knows of no difference.
+// A Skew tracks how far a peer's clock is from this machine's. The zero value reports no difference.
 type Skew struct {
-	theirs   time.Time // as last received
-	heard    time.Time // when, with a reading of the monotonic clock
+	theirs   time.Time // the peer's time in its last message
+	heard    time.Time // when that message arrived, with a reading of the monotonic clock
 	ahead    time.Duration
-	reported time.Duration // as last reported
+	reported time.Duration // the skew when changed last returned true
 }
 
-// Heard notes the time that a peer's message has, in microseconds since 1970. 0 means that it has none.
+// Heard records the time in a peer's message, in microseconds since 1970. It ignores 0, which means no time.
 func (s *Skew) Heard(micros int64, now time.Time) {
 	if micros != 0 {
 		s.theirs, s.heard = time.UnixMicro(micros), now
@@ -38,7 +40,7 @@ func (s *Skew) Ahead(now time.Time) time.Duration {
 	return s.ahead
 }
 
-// Much is Ahead if that is enough to be reported, and otherwise 0.
+// Much returns the result of Ahead if that is large enough to report, and otherwise 0.
 func (s *Skew) Much(now time.Time) time.Duration {
 	if ahead := s.Ahead(now); ahead.Abs() >= muchSkew {
 		return ahead
@@ -46,7 +48,7 @@ func (s *Skew) Much(now time.Time) time.Duration {
 	return 0
 }
 
-// changed is Much, and also reports whether that has changed significantly since it last reported a change.
+// changed returns the result of Much, and whether that differs by at least muchSkew from the last reported value.
 func (s *Skew) changed(now time.Time) (ahead time.Duration, changed bool) {
 	if ahead = s.Much(now); (ahead - s.reported).Abs() < muchSkew {
 		return ahead, false

@@ -4,13 +4,15 @@ import (
 	"resonate/merkle"
 )
 
+// This file finds out whether a peer has one version before the trees have ever been equal, as during a first sync.
+
 // maxConfirming is how many paths a session remembers for Confirms. One that is forgotten is announced again.
 const maxConfirming = 4096
 
-// Confirms reports whether a peer has acknowledged the synced version of a path in this session. Until the trees were
-// equal once, which may take a whole first sync, nothing else shows that the peer has it. So the first call for a
-// version announces it as an edit. Confirms is false until the trees were compared, and for a directory that has
-// entries.
+// Confirms reports whether a peer has acknowledged the synced version of a path in this session. Until the trees have
+// been equal once, which may take a whole first sync, only an acknowledgement shows that the peer has the version. So
+// the first call for a version announces it as an edit, and the caller asks again later. Confirms returns false until
+// the trees have been compared, and for a directory that is not empty.
 func (s *Manager) Confirms(p *Peer, path string) bool {
 	e := s.tree.Get(path)
 	switch {

@@ -7,16 +7,19 @@ import (
 	"resonate/syncproto"
 )
 
-// A comparison shows that two entries differ, and not which is newer. So both nodes ask for the other's. What the
-// peer has seen tells which answers it needs.
+// This file avoids needless answers to a comparison (exchange.go), and tells the peer when all requests are sent.
+//
+// A comparison shows that two entries differ, but not which is newer, so each node asks for the other's entry. The
+// peer's vector shows which of these answers it probably does not need.
 
 const (
-	manyAsked       = 16      // paths in one request
-	maxDeferredAsks = 1 << 20 // deferred answers
+	manyAsked       = 16      // answers are deferred only for a request with at least this many paths
+	maxDeferredAsks = 1 << 20 // the most deferred answers for one peer
 )
 
-// defersAnswer puts off the answer to one of many requests, if the peer has seen the version e. Most likely it has a
-// newer one, and the roots become equal without that answer.
+// defersAnswer reports whether the announcement of a requested path is deferred, and records the path if so. asked is
+// the number of paths in the request. An answer to a large request is deferred if the peer has already seen the version
+// e. The peer then most likely has a newer one, and the roots become equal without the answer.
 func (s *Manager) defersAnswer(p *Peer, path string, e *merkle.Entry, asked int) bool {
 	ofBulk := asked >= manyAsked && len(p.deferredAsks) < maxDeferredAsks
 	if !ofBulk || s.o.SendOnly || p.WasEqual || e == nil || !p.Seen.Covers(e.Version.Vector) {
@@ -26,7 +29,8 @@ func (s *Manager) defersAnswer(p *Peer, path string, e *merkle.Entry, asked int)
 	return true
 }
 
-// answerDeferred sends those answers when this node has caught up. The versions that it got from the peer are left out.
+// answerDeferred announces the deferred paths if the roots still differ after this node has applied the peer's
+// versions. Versions that came from the peer are not announced back.
 func (s *Manager) answerDeferred(p *Peer, now time.Time) {
 	if len(p.deferredAsks) == 0 || p.diff != nil || s.work.Changing() || s.AwaitsVersions(now) {
 		return
@@ -41,13 +45,13 @@ func (s *Manager) answerDeferred(p *Peer, now time.Time) {
 
 // diffRequests says which side of a session has compared the trees, and has asked for all that it lacks.
 type diffRequests struct {
-	AskedAll     bool // the peer has: all that it lacks of this node's tree is queued for it, or not acknowledged yet
-	sentAskedAll bool // this node has, and has said so
+	AskedAll     bool // the peer has asked for all that it lacks, so the outbox has all that is left
+	sentAskedAll bool // this node has asked for all that it lacks, and has notified the peer
 }
 
-// reportAskedAll notifies the peer when a comparison has ended. It cannot know that otherwise until the roots are equal,
-// which a single unavailable file prevents. A node that may have to find deletions by comparing says nothing: no
-// acknowledgement would show that it has applied them.
+// reportAskedAll notifies the peer that this node's comparison has ended. Otherwise the peer learns that only from
+// equal roots, which a single unavailable file prevents. A node that may have to find deletions by comparing sends
+// nothing, because no acknowledgement would show that it has applied them.
 func (s *Manager) reportAskedAll(p *Peer) {
 	if !p.sentAskedAll && !p.SkippedMoves() && !s.o.SendOnly && p.seenAtDiff.Covers(s.catalog.Horizon()) {
 		p.sentAskedAll = true
@@ -55,7 +59,8 @@ func (s *Manager) reportAskedAll(p *Peer) {
 	}
 }
 
-// missedEdit reports whether a peer was away when the content of e was written, so that it is worth sending along.
+// missedEdit reports whether the content of e should be sent with a requested announcement. It should if the peer has
+// not seen the change that wrote it, and would not get it cheaper as a difference or from another node.
 func (p *Peer) missedEdit(e *merkle.Entry) bool {
 	origin := e.Version.Origin()
 	return !p.Indirect && !p.fetchesDifference(e) && len(p.Seen) > 0 && origin.Node != p.ID && p.Seen.Of(origin.Node) < origin.Stamp

@@ -1,7 +1,9 @@
 package session
 
-// NeedsComparison reports whether no comparison with p's tree has begun in this session, or since AskAgain, or
-// since a move for which a part was postponed.
+// This file answers questions about the state of a comparison. exchange.go explains how trees are compared.
+
+// NeedsComparison reports whether p's tree must be compared even if no root has changed. That is so before the first
+// comparison of a session, after AskAgain, and when a move note was handled while paths are postponed.
 func (p *Peer) NeedsComparison() bool {
 	return p.diffed == diffKey{} || p.comparesDue && !p.postponed.IsZero()
 }
@@ -9,8 +11,8 @@ func (p *Peer) NeedsComparison() bool {
 // SkippedMoves reports whether the current or last comparison has left out a part of the tree that is being moved.
 func (p *Peer) SkippedMoves() bool { return !p.postponed.IsZero() }
 
-// HasAskedAll reports whether p was asked for all that it does not announce by itself: what it had before the session,
-// and what this node has dropped since. If not, it starts the comparison that finds those.
+// HasAskedAll reports whether this node has requested all versions that p does not announce by itself: those from
+// before the session, and those that this node has dropped since. It starts a comparison if one is needed.
 func (s *Manager) HasAskedAll(p *Peer) bool {
 	if p.NeedsComparison() {
 		s.StartDiff(p)

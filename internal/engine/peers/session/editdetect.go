@@ -8,14 +8,14 @@ import (
 	"resonate/merkle"
 )
 
-// This file tells a user's edit from bulk work, such as a copied folder, a checkout or an unpacked archive. An
-// edit is a change with few others near it, in place and in time.
+// This file distinguishes a user's edit from bulk work, such as a copied folder, a checkout or an unpacked archive, so
+// that flowcontrol.go can send edits first. An edit is a change with few others near it, in place and in time.
 //
 // Changes are counted in groups. A new directory is one group with all that is created below it. Any other directory
 // has two: one for the files that are added to it, and one for those that it had. So a document stays an edit while
 // photos are copied beside it.
 
-// A change is an edit unless fewChanges other paths of its group have changed within the editWindow before it.
+// A change is an edit unless fewChanges other paths of its group have changed within editWindow before it.
 const (
 	fewChanges = 8
 	editWindow = time.Second
@@ -29,8 +29,8 @@ type ChangeKind uint8
 
 // The kinds of change.
 const (
-	Changed ChangeKind = iota // or deleted, or moved
-	NewFile                   // or a new link
+	Changed ChangeKind = iota // an existing path was changed, deleted or moved
+	NewFile                   // a file or a symbolic link was created
 	NewDir
 )
 
@@ -51,12 +51,13 @@ type RecentChanges struct {
 	swept  time.Time
 }
 
-// A key names a group. With NewDir, the group covers the whole subtree at dir.
+// A groupKey identifies a group. With NewDir, the group covers the whole subtree at dir.
 type groupKey struct {
 	dir  string
 	kind ChangeKind
 }
 
+// A group has the latest changes that count as near each other.
 type group struct {
 	last []change // at most fewChanges+1, of different paths, the newest last
 }
@@ -78,7 +79,7 @@ func (c *RecentChanges) Note(path string, kind ChangeKind, now time.Time) (edit 
 	g.last = slices.DeleteFunc(g.last, func(o change) bool { return o.path == path || now.Sub(o.at) > editWindow })
 	edit = len(g.last) < fewChanges
 	g.last = append(slices.Delete(g.last, 0, max(0, len(g.last)-fewChanges)), change{path, now})
-	if kind == NewDir && k.kind != NewDir { // one of many new directories is bulk work from its start
+	if kind == NewDir && k.kind != NewDir { // the new group inherits the count, so bulk work stays bulk work
 		c.groups[groupKey{path, NewDir}] = &group{slices.Clone(g.last)}
 	}
 	return edit
@@ -105,7 +106,7 @@ func (c *RecentChanges) sweep(now time.Time) {
 	}
 	c.swept = now
 	maps.DeleteFunc(c.groups, func(_ groupKey, g *group) bool { return now.Sub(g.last[len(g.last)-1].at) > groupLife })
-	if len(c.groups) == 0 { // a map keeps its memory
+	if len(c.groups) == 0 { // an emptied map does not release its memory
 		c.groups = make(map[groupKey]*group)
 	}
 }

@@ -15,6 +15,19 @@ import (
 	"resonate/syncproto"
 )
 
+// This file handles a peer's messages, and compares this node's tree with the peer's.
+//
+// Announcements cover only the changes that are made while a session is open. A comparison finds all others:
+//
+//  1. StartDiff asks for the top level of the peer's tree, usually because the roots differ (roots.go).
+//  2. handleLevels compares each answer with this node's tree, and asks for the levels below the hashes that differ.
+//  3. askFor requests the entries that differ, and the subtrees that this node lacks. The peer announces them like any
+//     other change.
+//
+// A comparison only pulls, so each side runs its own. At most one runs for each peer, and none is repeated while its
+// inputs are the same (diffKey). A path that the peer lacks is normally left for the peer to request. It is deleted
+// here only if the peer must have deleted it and dropped the tombstone (wasDeleted).
+
 // Send logs all state that a message may reveal, so that it survives a kill, and then sends the message.
 func (s *Manager) Send(p *Peer, m syncproto.Message) {
 	_ = s.catalog.WriteAhead()
@@ -46,7 +59,7 @@ func (s *Manager) Handle(p *Peer, m syncproto.Message) error {
 	return s.dispatch(p, m)
 }
 
-// dispatch acts on a message.
+// dispatch passes a message to its handler. A handler's error is a protocol violation.
 func (s *Manager) dispatch(p *Peer, m syncproto.Message) error {
 	var err error
 	switch m := m.(type) {
@@ -75,7 +88,7 @@ func (s *Manager) dispatch(p *Peer, m syncproto.Message) error {
 	case *syncproto.AskEntries:
 		err = s.handleAskEntries(p, m.Paths)
 	case *syncproto.AskSubtrees:
-		// so that one message costs no more than one walk through the tree
+		// Nested paths are dropped, so that one message costs at most one walk through the tree.
 		err = eachAllowed(folder.Outermost(m.Paths), func(top string) { s.announceSubtree(p, top) })
 		s.Pump(p)
 	case *syncproto.Expand:
@@ -107,6 +120,7 @@ func (s *Manager) dispatch(p *Peer, m syncproto.Message) error {
 	return nil
 }
 
+// eachAllowed calls do for each path. It stops with an error at the first path that a peer may not name.
 func eachAllowed(paths []string, do func(string)) error {
 	for _, path := range paths {
 		if err := folder.Allowed(path); err != nil {
@@ -136,8 +150,8 @@ func (s *Manager) handleAskEntries(p *Peer, paths []string) error {
 	return err
 }
 
-// Reannounce announces a path that the peer asks for, whatever it announced before. bare means that the peer has
-// nothing there.
+// Reannounce queues a path that the peer has asked for, even if the peer has announced the same version. If bare is
+// true, the peer lacks the content, so a small file is sent with the announcement.
 func (s *Manager) Reannounce(p *Peer, path string, bare bool) {
 	delete(p.theirs, path)
 	p.Announce(path, bare)
@@ -149,7 +163,7 @@ func (s *Manager) Reannounce(p *Peer, path string, bare bool) {
 type diffKey struct {
 	mine, theirs  merkle.Hash
 	seen, horizon string // encoded vectors
-	begun         bool   // tells the key of two new, empty folders from that of no comparison
+	begun         bool   // always true, so that the key for two empty folders is not the zero value
 }
 
 // StartDiff starts a comparison with the peer's tree, unless one is under way or was done with the same diffKey.
@@ -186,8 +200,9 @@ func (s *Manager) startFirstDiff(p *Peer) {
 	}
 }
 
-// filterStep takes out of a step of the comparison what need not be asked for. That is everything if the roots have
-// become equal meanwhile: this node then drops its tombstones first, and would fetch them all again.
+// filterStep removes from a step of the comparison what need not be requested. If the roots have been equal meanwhile,
+// it removes everything: this node may drop its tombstones before the peer does, and would fetch them all again. The
+// directories in byName are compared name by name instead of being requested whole.
 func (s *Manager) filterStep(p *Peer, step *merkle.Step, byName map[string]bool) {
 	if p.diffObsolete {
 		*step = merkle.Step{}
@@ -201,6 +216,7 @@ func (s *Manager) filterStep(p *Peer, step *merkle.Step, byName map[string]bool)
 	s.withoutMoving(p, step)
 }
 
+// handleLevels continues the comparison with the levels that the peer has sent, and requests what differs.
 func (s *Manager) handleLevels(p *Peer, m *syncproto.Levels) error {
 	if p.diff == nil {
 		return errors.New("unrequested tree levels")
@@ -227,7 +243,8 @@ func (s *Manager) handleLevels(p *Peer, m *syncproto.Levels) error {
 	return nil
 }
 
-// askFor asks a peer for the entries that differ. It treats entries that the peer has forgotten as deleted.
+// askFor requests the entries and subtrees that a comparison has found. It also deletes the entries that the peer lacks
+// because it has deleted them and dropped their tombstones.
 func (s *Manager) askFor(p *Peer, found syncproto.Found) {
 	if s.o.Guest {
 		s.followMember(p, found)
@@ -238,7 +255,7 @@ func (s *Manager) askFor(p *Peer, found syncproto.Found) {
 	if !s.mounted || found.Done || len(p.entries)+len(p.subtrees) >= syncproto.MaxOpenNotices {
 		s.sendAsks(p)
 	}
-	if p.seenAtDiff.Covers(s.catalog.Horizon()) { // this node knows of all deletions that the peer may have forgotten
+	if p.seenAtDiff.Covers(s.catalog.Horizon()) { // this node has seen every deletion whose tombstone was dropped
 		return
 	}
 	deletedDirs := make(map[string]bool) // each is listed before its contents
@@ -253,8 +270,9 @@ func (s *Manager) askFor(p *Peer, found syncproto.Found) {
 	}
 }
 
-// sendAsks asks a peer for what a comparison has found. A node with a mount asks for all of it at once, so that it
-// hears of the changes together: the peer has made them in an order that the trees do not show.
+// sendAsks sends the requests that askFor has collected. A node with a mount has the peer hold back its answers until
+// the last request, so that the notices of all changes arrive together. The mount needs that because the trees do not
+// show in which order the peer made the changes.
 func (s *Manager) sendAsks(p *Peer) {
 	asks := syncproto.Ask(p.entries, p.subtrees)
 	if p.askedNotices && s.mounted && len(asks) > 1 {
@@ -331,7 +349,8 @@ func (p *Peer) Ack(seq uint64) { p.acks = append(p.acks, seq) }
 // Comparing reports whether this node is comparing the peer's tree with its own.
 func (p *Peer) Comparing() bool { return p.diff != nil }
 
-// AskAgain makes the next comparison with each peer find path again, even if no root has changed.
+// AskAgain makes the next comparison with each peer run and request path again, even if no root has changed. Call it
+// when this node has dropped a version that it still needs.
 func (s *Manager) AskAgain(path string) {
 	clear(s.lastEqual)
 	for _, p := range s.peers {
@@ -343,7 +362,9 @@ func (s *Manager) AskAgain(path string) {
 	}
 }
 
-// wasDeleted reports whether a peer lacks e because every member has seen its deletion.
+// wasDeleted reports whether p lacks the entry e because it has deleted the path and dropped the tombstone. dirGone
+// says that the same holds for the parent directory. The horizon proves a deletion only if it was computed with this
+// node, or with the store or index from which this node got e.
 func (s *Manager) wasDeleted(p *Peer, path string, e *merkle.Entry, dirGone bool) bool {
 	horizon := s.catalog.Horizon()
 	counted := reconcile.Counted(e, p.Reported(s.self), horizon) || s.cameFromStore(p, e) ||

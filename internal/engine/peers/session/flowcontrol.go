@@ -10,21 +10,23 @@ import (
 
 // This file decides what may be sent to a peer now, so that an edit never waits behind bulk work.
 //
-// Bulk work is announced in order, and no faster than the line carries it. The contents of new small files go with
-// their announcements, which is the cheapest way. So the queue can be long. When something in the queue is urgent:
+// Bulk work is announced in order, and no faster than the line carries it. The contents of new small files are sent
+// with their announcements, which is the cheapest way. So the queue (announce.go) can be long. An urgent item gets
+// through it in one of two ways:
 //
-//   - An edit (package session) overtakes the queue, with its content. A plain folder gets each file when its content
-//     is there, in no order. A mount keeps the order by the notices of what is overtaken.
-//   - Nothing overtakes a move, a batch, or what a mount has no notice of, and the answer to a barrier overtakes
-//     nothing that the peer has asked for. Then all that is ahead is announced at once, without the contents for which
-//     the line has no room. The peer fetches these.
-//   - The same happens for a deletion or a link, which overtakes nothing: the peer has to know the new files before it.
+//   - It overtakes the queue. An edit (editdetect.go) does so, with its content. A peer without a mount applies files
+//     in any order anyway, and a mount keeps the order by means of notices (notices.go).
+//   - The queue ahead of it is announced at once, without the contents for which the line has no room. The peer fetches
+//     those. This happens if the queue has a move, a batch, or a change of which a mount has no notice, because nothing
+//     may overtake these. It also happens for a deletion or a link, which the peer must get after the new files, and
+//     for the answer to a barrier, which must follow the versions that the barrier asks for.
 
 // Limits of the announcements that a peer has not acknowledged yet.
 const (
 	maxUnacked = 4096
-	// maxUnackedRemote applies on another machine, so that announcements need not wait for the contents that it fetches. It
-	// bounds the peer's memory, at about a kilobyte for each.
+	// maxUnackedRemote applies to a peer on another machine if no rate limit is set, and to any peer while something
+	// urgent is queued. Announcements then need not wait for the contents that the peer fetches. The limit bounds the
+	// peer's memory, at about a kilobyte for each announcement.
 	maxUnackedRemote = 32768
 )
 
@@ -32,7 +34,8 @@ const (
 // memory. How many of them may wait for the line follows from its rate and round trip: see backlog.
 const maxInline = 8 << 20
 
-// A round of announcements begins when less than a budget of bytes waits for the line, and adds about as much.
+// The budget keeps the connection's buffers short. A round of announcements begins when fewer bytes than the budget
+// wait for the line, and adds about one budget. While more bytes wait, the backlog is checked every budgetPoll.
 const (
 	budgetTime = 30 * time.Millisecond // the budget is what the line carries in this time
 	minBudget  = 16 << 10
@@ -46,11 +49,11 @@ const (
 const (
 	maxQueuedEdits  = 32 // the newest are kept
 	maxUnackedEdits = 256
-	maxEditBytes    = 256 << 10       // of contents in flight
-	maxEditDebt     = time.Second / 2 // by which their contents may run ahead of a rate limit
+	maxEditBytes    = 256 << 10       // the most unacknowledged bytes of their contents
+	maxEditDebt     = time.Second / 2 // how far their contents may run ahead of a rate limit
 )
 
-// priorityState is what is urgent among the announcements to a peer.
+// priorityState tracks the urgent items in the queue to a peer, and the items that prevent overtaking.
 type priorityState struct {
 	edits        []queuedEdit // the queued paths that are edits, the newest last
 	urgent       int          // queued items that somebody waits for, other than edits
@@ -58,10 +61,10 @@ type priorityState struct {
 	lastFollower string       // the last edit that must not overtake new files: see Work.FollowsNewFiles
 	unackedEdits int
 	editBytes    int // of their contents
-	loadBytes    int // of the rounds that are being loaded
+	loadBytes    int // the estimated size of the rounds that loadAndSend has yet to send
 }
 
-// count adds an item that enters the queue, or with by = -1 subtracts one that leaves it.
+// count updates the counters for an item that enters the queue (by is 1) or leaves it (by is -1).
 func (a *priorityState) count(o outgoing, by int) {
 	if o.urgent {
 		a.urgent += by
@@ -79,10 +82,10 @@ func (s *Manager) isEdit(path string, kind ChangeKind) bool {
 // A queuedEdit is a queued path that is an edit.
 type queuedEdit struct {
 	path       string
-	difference bool // as bulk work, the peer would fetch it as a difference
+	difference bool // if it becomes bulk work, its content is left out, and the peer fetches a difference
 }
 
-// noteEdit notes that a queued path is an edit. The oldest of too many becomes bulk work.
+// noteEdit marks a queued path as an edit. If there are too many edits, the oldest becomes bulk work.
 func (a *outbox) noteEdit(e queuedEdit) {
 	if a.takeEdit(e.path); len(a.edits) == maxQueuedEdits {
 		if oldest := a.edits[0]; oldest.difference && a.IsQueued(oldest.path) {
@@ -98,7 +101,7 @@ func (a *priorityState) editAt(path string) int {
 	return slices.IndexFunc(a.edits, func(e queuedEdit) bool { return e.path == path })
 }
 
-// takeEdit reports whether a path was noted as an edit, and forgets that.
+// takeEdit removes a path from the queued edits, and reports whether it was one.
 func (a *priorityState) takeEdit(path string) bool {
 	i := a.editAt(path)
 	if i >= 0 {
@@ -107,23 +110,24 @@ func (a *priorityState) takeEdit(path string) bool {
 	return i >= 0
 }
 
-// admitsEdits reports whether the peer has acknowledged enough edits for more.
+// admitsEdits reports whether the limit of unacknowledged edits allows another one.
 func (a *priorityState) admitsEdits() bool { return a.unackedEdits < maxUnackedEdits }
 
-// mayOvertake reports whether something may be sent before the rest of the queue. The files of a bundle have no
-// notices.
+// mayOvertake reports whether an item may be sent before the rest of the queue. Nothing overtakes an operation, a batch
+// or a move note. A peer that wants notices must have one for each queued change, and bundled files have none.
 func (p *Peer) mayOvertake() bool {
 	allNoticed := !p.noticesDue && len(p.noticedQueue) >= len(p.queued) && len(p.withFiles) == 0
 	return p.ordered == 0 && !p.inBatch && !p.IsQueued(p.lastNote) && (!p.wantsNotices || allNoticed)
 }
 
-// hasUrgent reports whether something urgent waits behind the head of the queue.
+// hasUrgent reports whether the queue has an urgent item that cannot overtake, so that all before it must be sent at
+// once.
 func (p *Peer) hasUrgent() bool {
 	return p.urgent > 0 || p.IsQueued(p.lastFollower) || len(p.edits) > 0 && p.admitsEdits() && !p.mayOvertake()
 }
 
-// overtake sends the queued edits ahead of the rest. A directory that the peer has not heard of precedes its file, and
-// stays queued for its other files.
+// overtake sends the queued edits ahead of the rest of the queue, and reports whether it did. Queued parent directories
+// are announced before an edit, and also stay queued for their other files.
 func (s *Manager) overtake(p *Peer) (sent bool) {
 	if len(p.edits) == 0 || !p.mayOvertake() || !p.admitsEdits() || p.loading >= maxLoading {
 		return false
@@ -160,7 +164,8 @@ func (a *outbox) unqueueOne(path string) {
 	a.noteDequeued(path)
 }
 
-// pause returns how long the head of the queue has to wait, or 0. budget is how many bytes the next round may add.
+// sendDelay returns how long the head of the queue has to wait, or 0. budget is how many bytes of contents the next
+// round may add.
 func (p *Peer) sendDelay(now time.Time) (wait time.Duration, budget int) {
 	if head := p.out[0]; head.passed != nil || head.other != nil { // the peer does not acknowledge these
 		return 0, 0
@@ -185,8 +190,9 @@ func (p *Peer) sendDelay(now time.Time) (wait time.Duration, budget int) {
 // them may be the deletion that makes room.
 const stuckTime = 500 * time.Millisecond
 
-// awaitAcks returns 0 if the peer may be sent more announcements before it acknowledges earlier ones, and otherwise
-// when to ask again. Announcements in a batch do not count.
+// awaitAcks returns 0 if the limit of unacknowledged announcements allows more, and otherwise how long to wait. It
+// raises the limit for a stuck peer. Announcements in a batch do not count, because the peer acknowledges none of them
+// before it has the whole batch.
 func (p *Peer) awaitAcks(now time.Time) time.Duration {
 	most := maxUnacked
 	if p.hasUrgent() || !p.isLocal() && !p.isLimited() {
@@ -206,14 +212,14 @@ func (p *Peer) awaitAcks(now time.Time) time.Duration {
 	return 0
 }
 
-// A meteredLink is a Link that can tell how many bytes of its control stream wait for the line, and the bytes a second
-// that this carries.
+// A meteredLink is a Link that reports how many bytes of its control stream wait for the line, and the line's rate in
+// bytes per second.
 type meteredLink interface {
 	ControlBacklog() (bytes, rate int64)
 }
 
-// backlog returns how many bytes wait to be sent over the control stream, and the budget for them. The line's
-// figures are of compressed bytes, and the results of the bytes before compression.
+// backlog returns how many bytes wait to be sent over the control stream, and the budget for a round. The link counts
+// compressed bytes, which backlog converts to bytes before compression.
 func (p *Peer) backlog() (bytes, budget int) {
 	bytes, budget = p.conn.Queued()+p.loadBytes, maxBudget
 	if link, ok := p.Link.(meteredLink); ok {
@@ -235,14 +241,15 @@ const AckTime = 200 * time.Millisecond
 // which takes a slow disk a second.
 const fullTime = 2 * time.Second
 
-// full reports whether a peer has its limit of small files in flight, and is not stuck. It is then better to wait for
-// the peer: otherwise it would hear of all other files at once, and fetch and apply them one by one.
+// inlineFull reports whether the peer has maxInline bytes of small files unacknowledged, and is not stuck. It is then
+// better to wait: otherwise the remaining files would be announced without contents, and the peer would fetch and apply
+// them one by one.
 func (p *Peer) inlineFull() bool {
 	keepsUp := time.Since(p.filledAt) < fullTime || time.Since(p.lastAck) < AckTime
 	return p.inlineBytes >= maxInline && !p.Indirect && keepsUp
 }
 
-// hasFastLine reports whether the line carries the limit of small files within a second.
+// hasFastLine reports whether the line carries maxInline bytes within a second. An unmeasured line counts as fast.
 func (p *Peer) hasFastLine() bool {
 	link, ok := p.Link.(meteredLink)
 	if !ok {
@@ -255,8 +262,8 @@ func (p *Peer) hasFastLine() bool {
 // RoomForInline is the free space below which a node wants only the contents of edits with their announcements.
 const RoomForInline = 3 * maxInline
 
-// takesInline reports whether bulk work may send p more small files with their announcements. Other peers bring an
-// indirect one the bytes, and one that is nearly full asks for what fits.
+// takesInline reports whether bulk work may send p more small files with their announcements. An indirect peer gets the
+// contents from other nodes, and a peer whose disk is nearly full asks for what fits.
 func (p *Peer) takesInline() bool { return p.inlineBytes < maxInline && !p.Indirect && !p.NearlyFull }
 
 // RecvLimited reports whether a rate limit applies to what is received. Only block streams wait for that.
@@ -272,7 +279,8 @@ func (p *Peer) isLimited() bool { return p.Link.Room() < math.MaxInt }
 // for the limit. The peer fetches the rest over its block streams, which do.
 func (p *Peer) room() int { return max(0, p.Link.Room()-p.conn.Queued()-p.inlineBytes) }
 
-// editRoom is room for the content of an edit. Bulk work uses up a rate limit, so an edit borrows from the future.
+// editRoom returns how many bytes of content an edit may add. Bulk work uses up a rate limit, so edits may exceed the
+// limit by maxEditDebt.
 func (p *Peer) editRoom() int {
 	if p.isLimited() {
 		debt, rate, _ := p.Backlog()

@@ -8,6 +8,8 @@ import (
 	"resonate/syncproto"
 )
 
+// This file queues a change for all peers, and holds it back from those that should get it from another node.
+//
 // A node forwards each change that it receives, so that the change reaches nodes that its author is not connected to.
 // If all nodes are connected, that costs a message from each node to each other one. So a node with more than smallMesh
 // peers sends them its audience: the nodes to which it announces. A receiver defers forwarding to those nodes. It drops
@@ -24,13 +26,14 @@ const (
 
 // audiences are the lists that this node and a peer have sent each other.
 type audiences struct {
-	audience     []merkle.NodeID     // the peer's, sorted
-	sentAudience *syncproto.Audience // this node's; nil: none
+	audience     []merkle.NodeID     // the peer's audience, sorted
+	sentAudience *syncproto.Audience // the audience that the peer was last sent; nil: none
 }
 
 func compareIDs(a, b merkle.NodeID) int { return slices.Compare(a[:], b[:]) }
 
-// updateAudience is called when the peers, or the routes to them, have changed.
+// updateAudience recomputes the list of nodes to which this node announces directly. Call it when the peers, or the
+// routes to them, have changed.
 func (s *Manager) updateAudience() {
 	if len(s.peers) <= smallMesh && s.audience == nil {
 		return
@@ -44,8 +47,8 @@ func (s *Manager) updateAudience() {
 	}
 }
 
-// sendAudience is called before announcements are sent. A peer without a hub has few peers, and has no use for the
-// list.
+// sendAudience sends p this node's audience if that has changed. Call it before sending announcements. A peer without a
+// hub has few peers, so it gets the list only to correct an earlier one.
 func (s *Manager) sendAudience(p *Peer) {
 	if p.sentAudience != s.audience && (!p.hub.IsZero() || p.sentAudience != nil) {
 		p.sentAudience = s.audience
@@ -62,7 +65,9 @@ func (p *Peer) reaches(other *Peer) bool {
 	return found
 }
 
-// forward calls queue for each peer except from, which is the source of a change, or nil for a change of this node.
+// forward calls queue for each peer and guest except from, which is the source of a change, or nil for a change of this
+// node. If from announces to a peer itself, the new items are deferred, unless that peer's queue has other items that
+// are not.
 func (s *Manager) forward(from *Peer, queue func(p *Peer)) {
 	for p := range s.Receivers() {
 		if p == from {
@@ -76,8 +81,8 @@ func (s *Manager) forward(from *Peer, queue func(p *Peer)) {
 	}
 }
 
-// Announce queues path for all peers except the one that its version came from, which may be nil. Without
-// newContent, the peers have the content from the previous version.
+// Announce queues path for all peers except from, the source of its version, which may be nil. newContent is false if
+// the previous version had the same content, which the peers therefore have.
 func (s *Manager) Announce(path string, kind ChangeKind, newContent bool, from *Peer) {
 	edit := s.isEdit(path, kind)
 	follows := edit && s.work.FollowsNewFiles(path)
@@ -107,7 +112,8 @@ func (p *Peer) AnnounceWaiting(paths []string) {
 // mayHold reports whether the announcements that are queued for a peer may be held back.
 func (p *Peer) mayHold() bool { return p.Indirect || p.deferred }
 
-// heldBack reports whether the announcements for a peer wait, because other nodes should bring it the changes.
+// heldBack reports whether the announcements for a peer are held back now. Holding ends after a timeout, when the
+// answer to a barrier is queued, or during a batch. The whole queue is then sent.
 func (s *Manager) heldBack(p *Peer, now time.Time) bool {
 	if !p.mayHold() || len(p.out) == 0 {
 		return false
@@ -133,7 +139,7 @@ func (s *Manager) FlushHeld(p *Peer) {
 	}
 }
 
-// dropHeld drops the held announcements for a peer that has all that this node has.
+// dropHeld drops the held announcements. Call it when the peer is known to have the same tree.
 func (p *Peer) dropHeld() {
 	if !p.mayHold() || p.flushing || p.inBatch || len(p.out) == 0 {
 		return
@@ -149,7 +155,8 @@ func (p *Peer) HasUnsent() bool {
 	return len(p.out) > 0 && (!p.mayHold() || p.flushing) || len(p.unacked) > 0
 }
 
-// leavesToOthers reports whether this node still leaves it to other nodes to bring what differs in a peer's tree.
+// leavesToOthers reports whether p's root differs, but other nodes are expected to deliver the difference. If so, it
+// schedules the comparison for later.
 func (s *Manager) leavesToOthers(p *Peer) bool {
 	if !p.mayHold() || p.Root == s.tree.Root().State {
 		return false

@@ -12,21 +12,22 @@ import (
 	"resonate/syncproto"
 )
 
-// This file has a member's side of a session with a guest, and asguest.go has the other side.
+// This file has a member's side of a session with a guest, and asguest.go has the other side. A guest is a node with
+// read-only access, and must be unable to change anything, whatever program it runs.
 //
-// A guest is not among the Peers. So nothing counts its copy, waits for it, fetches from it or tells it of locks. It is
-// only among the Receivers, which are sent the changes. What it sends is dropped unless syncproto.GuestMaySend allows
-// it, and that changes only the state of its own session.
+// Manager.Peers does not include guests. So no code counts a guest's copy, waits for it, fetches from it or informs it
+// of locks. Only Manager.Receivers includes them, so that they are sent the changes. A guest's message is dropped
+// unless syncproto.GuestMaySend allows it, and the allowed ones change only the state of the guest's own session.
 //
 // A guest is shown the tree without the tombstones and notes from before its arrival, as if all members had seen them.
 
 // A peerView is what a peer is shown of the tree.
 type peerView struct {
 	shown   syncproto.Tree
-	arrival members.JoinPoint // zero for a member, which has to pass deletions on
+	arrival members.JoinPoint // when a guest was admitted; zero for a member, which must get all tombstones
 }
 
-// hides reports whether the peer must not hear of an entry.
+// hides reports whether e is left out of the peer's view: it is not live, and is from before the guest's arrival.
 func (s *peerView) hides(e *merkle.Entry) bool {
 	return !e.Live() && s.arrival.Follows(merkle.Component{Node: e.Version.Author, Stamp: e.Version.Stamp})
 }
@@ -73,7 +74,7 @@ func (s *Manager) checkRoles(p *Peer, theirs *syncproto.Hello) error {
 	return nil
 }
 
-// prepare readies a session before the hellos, or refuses it.
+// prepare sets up a guest's view of the tree before the hellos, or returns why the session is refused.
 func (g *guests) prepare(p *Peer) error {
 	s := g.s
 	arrival, _ := s.cluster.Arrival(members.ID(p.ID))
@@ -90,15 +91,15 @@ func (g *guests) prepare(p *Peer) error {
 	return s.adoptFolder(s.folder.Marker.Folder.ID) // a guest has no say in the folder's ID
 }
 
-// hello takes out of a hello what concerns only members.
+// hello adapts a Hello for a guest, and removes the fields that concern only members.
 func (g *guests) hello(h *syncproto.Hello) {
 	h.Members, h.Horizon = g.known()
 	h.Guest, h.SendsOnly, h.MergeQueries = true, true, false
 	h.Highest, h.Site, h.Unread = 0, "", nil
 }
 
-// known returns, for a guest, what this node has seen, and up to where it has dropped tombstones. A
-// guest has nothing to give back, so this node's own changes always count as seen.
+// known returns the vector and the horizon that a guest is sent. This node's own changes always count as seen, because
+// a guest could not return any that this node has lost.
 func (g *guests) known() ([]syncproto.Known, merkle.Vector) {
 	s := g.s
 	seen, horizon := s.catalog.SeenOrMade(), s.catalog.Horizon()
@@ -141,14 +142,14 @@ func (g *guests) handle(p *Peer, m syncproto.Message) error {
 		p.RootSent = true
 		s.CompareRoots(p)
 		return nil
-	case *syncproto.AskEntries: // so that its queue is no longer than the tree
+	case *syncproto.AskEntries: // unknown paths are dropped, so that the queue cannot outgrow the tree
 		m.Paths = slices.DeleteFunc(m.Paths, func(path string) bool { return !has(path) })
 	case *syncproto.AskSubtrees:
 		m.Paths = slices.DeleteFunc(m.Paths, func(path string) bool { return !has(path) && !s.tree.HasLive(path) })
 	case *syncproto.CopyQuery:
 		m.Await, m.Fetch = nil, false
 	case *syncproto.Barrier:
-		if m.Passed || m.Comes { // it is asked nothing
+		if m.Passed || m.Comes { // these are answers, and a guest is sent no barriers
 			return nil
 		}
 		if !m.Confirm {

@@ -16,6 +16,12 @@ import (
 	"resonate/syncproto"
 )
 
+// This file has the handshake, which decides whether two nodes may sync, and under which folder ID.
+//
+// Each side sends a Hello and checks the other's. Both then compute the common folder ID from the two hellos, and send
+// it in an Accept. A node stores the ID only if both have named the same one. If another handshake gets in the way,
+// this one fails with errRetry, and the nodes reconnect.
+
 // handshakeTime bounds the exchange of hellos.
 const handshakeTime = 10 * time.Second
 
@@ -69,6 +75,7 @@ func exchange[M syncproto.Message](p *Peer, mine M, kind string) (none M, _ erro
 	return none, &protocolError{p.ID.Short(), fmt.Errorf("%T instead of %s: %w", m, kind, merkle.ErrFormat)}
 }
 
+// hello returns this node's Hello for p. unread is the result of unreadDirs.
 func (s *Manager) hello(p *Peer, unread []syncproto.DirTag) *syncproto.Hello {
 	s.catalog.WriteAheadSeen(s.Knowledge())
 	name := Name(s.folder)
@@ -91,6 +98,7 @@ func (s *Manager) hello(p *Peer, unread []syncproto.DirTag) *syncproto.Hello {
 	return h
 }
 
+// checkHello returns an error if the peer that has sent h must be refused. It also stores the peer's name and time.
 func (s *Manager) checkHello(p *Peer, h *syncproto.Hello) error {
 	switch {
 	case h.Protocol != syncproto.Protocol:
@@ -107,8 +115,8 @@ func (s *Manager) checkHello(p *Peer, h *syncproto.Hello) error {
 	return cmp.Or(s.refusesPeer(p), s.Outdated.check(p, h), s.checkRoles(p, h))
 }
 
-// negotiateFolder settles under which ID the two folders are one. An ID is taken over only when both sides have said
-// so, and only one ID at a time, so that nodes that all meet at once end with one ID.
+// negotiateFolder agrees with the peer on the folder ID. A node adopts an ID only when both sides have accepted it, and
+// proposes only one ID at a time, so that nodes that all meet at once end with the same ID.
 func (s *Manager) negotiateFolder(ctx context.Context, p *Peer, mine, theirs *syncproto.Hello) error {
 	id, err := loop.Call(ctx, s.loop, func() (reconcile.FolderID, error) { return s.proposeFolder(p, mine, theirs) })
 	if err != nil {
@@ -128,6 +136,8 @@ func (s *Manager) negotiateFolder(ctx context.Context, p *Peer, mine, theirs *sy
 	return s.loop.Try(ctx, func() error { return s.adoptFolder(id) })
 }
 
+// proposeFolder returns the folder ID for this node's Accept. If the ID has yet to be adopted, proposeFolder registers
+// it in s.adopting, so that no concurrent handshake proposes another one.
 func (s *Manager) proposeFolder(p *Peer, mine, theirs *syncproto.Hello) (reconcile.FolderID, error) {
 	now := time.Now()
 	f := s.folder.Marker.Folder
@@ -139,10 +149,10 @@ func (s *Manager) proposeFolder(p *Peer, mine, theirs *syncproto.Hello) (reconci
 	switch {
 	case p.Guest:
 		return f.ID, nil
-	case f.Shared && f.ID == other.ID: // perhaps only since the hello, by another member of that folder
+	case f.Shared && f.ID == other.ID: // a handshake with another member may have adopted it since the hello
 		return f.ID, nil
 	case syncproto.FolderID(f.ID) != mine.Folder || f.Shared != mine.Shared:
-		return id, errRetry // it changed since the hello
+		return id, errRetry // a concurrent handshake has changed the ID since the hello
 	case !ok:
 		return id, fmt.Errorf("peer %s shares another folder (ID %.8x, here %.8x): two folders that were already shared "+
 			"cannot be merged; name the right -peer, or start one of the two with -fresh in an empty directory", p.ID.Short(), other.ID, f.ID)
@@ -182,7 +192,7 @@ func (s *Manager) adoptFolder(id reconcile.FolderID) error {
 	return nil
 }
 
-// Name returns what the node of a folder calls itself. Users read its label instead.
+// Name returns the name that the node of a folder sends in its hello. Users see its label instead.
 func Name(f *folder.Folder) string {
 	host, _ := os.Hostname()
 	if f.Portable {

@@ -9,13 +9,22 @@ import (
 	"resonate/syncproto"
 )
 
-// noteCaughtUp notes that all that a peer's tree holds is in this one.
+// This file decides when tombstones can be dropped. A tombstone must stay until every member has seen it, or a member
+// that was away would bring the deleted file back.
+//
+// Each node has a vector of the changes that it has seen. When it has all that a peer has, it adds the peer's vector to
+// its own (noteCaughtUp). Hellos and roots carry the vectors of all members, so they spread through third nodes
+// (learn). The horizon is the minimum of these vectors, and tombstones at or below it are dropped (AdvanceHorizon).
+//
+// The horizon never goes down. Witnesses, guests and forgotten members do not hold it back.
+
+// noteCaughtUp records that this node's tree includes all changes in p's tree, and advances the horizon.
 func (s *Manager) noteCaughtUp(p *Peer) {
 	if !s.Compares(p) {
 		return
 	}
 	s.catalog.AddSeen(p.Seen)
-	if s.IsStore(p.ID) && !p.Seen.Covers(s.catalog.Horizon()) { // it has not shown all that this node may have lost
+	if s.IsStore(p.ID) && !p.Seen.Covers(s.catalog.Horizon()) { // the store may lack changes that this node has lost
 		s.AdvanceHorizon()
 		return
 	}
@@ -44,7 +53,8 @@ func (s *Manager) known() []syncproto.Known {
 	return out
 }
 
-// Knowledge is a hash over what known returns and the horizon. It only shows this node whether those have changed.
+// Knowledge returns a hash of the members' vectors and the horizon. It serves only to detect that these have changed,
+// and is never sent.
 func (s *Manager) Knowledge() merkle.Hash {
 	var b []byte
 	for _, k := range s.known() {
@@ -53,7 +63,8 @@ func (s *Manager) Knowledge() merkle.Hash {
 	return merkle.HashBlock(appendSum(b, s.catalog.Horizon()))
 }
 
-// appendSum appends a checksum of a vector, which may be long. Each stamp has an odd factor from its node's random ID.
+// appendSum appends a checksum of v to b, which is cheaper than encoding a long vector. Each stamp is multiplied by an
+// odd number from its node's random ID, so a change of any one stamp changes the sum.
 func appendSum(b []byte, v merkle.Vector) []byte {
 	var sum uint64
 	for i := range v {
@@ -62,8 +73,8 @@ func appendSum(b []byte, v merkle.Vector) []byte {
 	return binary.LittleEndian.AppendUint64(b, sum)
 }
 
-// learn merges what a peer knows of the members, and its horizon. It skips nodes that are not members, or not yet: this
-// node would wait for them, and pass them on, for ever.
+// learn merges the members' vectors and the horizon that p has reported into this node's. It skips nodes that are not
+// known as members, because this node would otherwise wait for them, and report them to others, for ever.
 func (s *Manager) learn(known []syncproto.Known, horizon merkle.Vector, p *Peer) {
 	_, met := s.members[p.ID]
 	for _, k := range known {
@@ -76,17 +87,17 @@ func (s *Manager) learn(known []syncproto.Known, horizon merkle.Vector, p *Peer)
 		s.members[p.ID] = nil
 	}
 	s.raiseHorizon(s.catalog.Horizon().Join(horizon))
-	if !met { // that there is a peer must not be forgotten
+	if !met { // a first meeting is saved at once, so that a restarted node still waits for this peer
 		s.catalog.WriteAheadSeen(s.Knowledge())
 		s.catalog.CommitSoon()
 	}
 }
 
-// AdvanceHorizon raises the horizon to what every member has seen. A node that knows no other member has no horizon: it
-// may be restored from a backup made before it met them, and what it lost would pass for deleted. It still drops its
-// tombstones, which no peer needs.
+// AdvanceHorizon raises the horizon to what every member has seen. A node that knows no other member does not raise it:
+// the node may be restored from a backup made before it met them, and the files that it has lost would then count as
+// deleted. It still drops its tombstones, which no peer needs.
 func (s *Manager) AdvanceHorizon() {
-	if s.o.Guest { // it takes the members' horizon, and no member needs its own tombstones
+	if s.o.Guest { // a guest gets its horizon from the members, and none of them needs its tombstones
 		s.raiseHorizon(s.catalog.Horizon().With(s.self, s.catalog.Highest(s.self)))
 		return
 	}
@@ -118,7 +129,7 @@ func (s *Manager) isAlone() bool {
 // make its user wait while it removes the tombstones that it has just written.
 func (s *Manager) ExpireLater(op merkle.Component) { s.expiresLater = op }
 
-// before returns v without an operation and the later ones of its node.
+// before returns v, with the stamp of op's node lowered so that it does not include op.
 func before(v merkle.Vector, op merkle.Component) merkle.Vector {
 	i := slices.IndexFunc(v, func(c merkle.Component) bool { return c.Node == op.Node && c.Stamp >= op.Stamp })
 	if i < 0 || op.Stamp <= 1 {
@@ -129,7 +140,7 @@ func before(v merkle.Vector, op merkle.Component) merkle.Vector {
 	return v
 }
 
-// raiseHorizon drops the tombstones that everybody has seen.
+// raiseHorizon sets the horizon to h, and drops the tombstones at or below it.
 func (s *Manager) raiseHorizon(h merkle.Vector) {
 	if h.Equal(s.catalog.Horizon()) {
 		return

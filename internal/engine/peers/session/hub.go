@@ -9,6 +9,8 @@ import (
 	"resonate/syncproto"
 )
 
+// This file reduces the number of Root messages (roots.go) in a large cluster.
+//
 // After a change, each node needs to know that its peers have the same root again, and what they have seen. If each
 // node sent that to each other one, the messages would grow with the square of the nodes. So a node with more than
 // smallMesh peers chooses a hub: the node with the smallest ID among itself and the peers of its site that have a hub.
@@ -19,26 +21,26 @@ import (
 // their roots. If a peer's root is not confirmed within confirmTime, a node asks the peer, and the two send each other
 // their roots until these are equal.
 
-// smallMesh is the most peers with which a node sends each of them all its roots and changes. With more, an edit would
-// cost it over three times as much as with two.
+// smallMesh is the largest number of peers with which a node sends all its roots and changes to each of them. With more
+// peers, an edit would cost over three times as much as with two.
 const smallMesh = 4
 
 const (
-	gatherTime  = 500 * time.Millisecond // a hub waits so long for further roots, unless all are equal
+	gatherTime  = 500 * time.Millisecond // how long a hub waits for further roots, unless all are equal
 	confirmTime = 3 * time.Second
 )
 
 // hubState is what this node knows of a peer's roots, for the exchange through a hub.
 type hubState struct {
-	hub        merkle.NodeID    // the peer's; zero: it has none
-	rootID     syncproto.RootID // of Peer.Root
-	directRoot merkle.Hash      // the last root that the peer has sent itself
-	horizon    merkle.Vector    // that came with it
-	passOn     bool             // the other peer of this node has sent news of what the members have seen
-	dueSince   time.Time        // since when a Root for the peer is delayed; zero: none is
+	hub        merkle.NodeID    // the peer's hub; zero: it has none
+	rootID     syncproto.RootID // identifies Peer.Root in a hub's list
+	directRoot merkle.Hash      // the last root that came from the peer, and not through the hub
+	horizon    merkle.Vector    // the horizon that came with directRoot
+	passOn     bool             // the only other peer has sent new vectors, which this one gets without gathering
+	dueSince   time.Time        // when delayRoot began to delay a Root for the peer; zero: none is delayed
 }
 
-// chooseHub is called when the peers have changed, or whether one of them has a hub.
+// chooseHub picks this node's hub. Call it when the peers have changed, or when one of them has gained or lost a hub.
 func (s *Manager) chooseHub() {
 	s.hub = merkle.NodeID{}
 	if len(s.peers) <= smallMesh || s.o.SendOnly { // the tree of a send-only node may differ for good
@@ -71,7 +73,8 @@ func (s *Manager) unconfirmed(p *Peer, now time.Time) bool {
 	return !s.delayRoot(p, confirmTime, now)
 }
 
-// delays reports whether the Root that is due for a peer has been so for less than d.
+// delayRoot reports whether the Root for p has been due for less than d, and wakes the loop when d is over. The first
+// call starts the timer.
 func (s *Manager) delayRoot(p *Peer, d time.Duration, now time.Time) bool {
 	if p.dueSince.IsZero() {
 		p.dueSince = now
@@ -83,7 +86,7 @@ func (s *Manager) delayRoot(p *Peer, d time.Duration, now time.Time) bool {
 	return wait > 0
 }
 
-// hubKnows reports whether p is this node's hub, and would learn nothing from the Root that key sums up.
+// hubKnows reports whether p is this node's hub, and would learn nothing from the Root that key summarizes.
 func (s *Manager) hubKnows(p *Peer, key rootKey) bool {
 	if p.ID != s.hub || key.hub != p.sentRoot.hub || key.state != p.sentRoot.state ||
 		!p.Seen.Covers(s.catalog.Seen()) || !p.horizon.Covers(s.catalog.Horizon()) {
@@ -99,10 +102,11 @@ func (s *Manager) hubKnows(p *Peer, key rootKey) bool {
 // An agreement lists the peers that have this node as their hub, and have reported the same root as it has.
 type agreement struct {
 	roots    []syncproto.RootID
-	hash     merkle.Hash // of roots
-	complete bool        // no such peer has reported another root
+	hash     merkle.Hash // the hash of roots, to detect changes
+	complete bool        // no peer with this node as its hub has reported another root
 }
 
+// agreement returns the list that this node sends as a hub.
 func (s *Manager) agreement() agreement {
 	a, state := agreement{complete: true}, s.tree.Root().State
 	var b []byte
@@ -151,7 +155,7 @@ func (s *Manager) handleHub(p *Peer, m *syncproto.Root) {
 	}
 }
 
-// confirm notes that the peers that a hub has listed have the same root as this node.
+// confirm records that the peers that the hub has listed in m have the same root as this node.
 func (s *Manager) confirm(hub *Peer, m *syncproto.Root) {
 	serials := make(map[[16]byte]uint64, len(m.Agree))
 	for _, id := range m.Agree {

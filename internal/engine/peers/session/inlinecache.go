@@ -1,5 +1,8 @@
 package session
 
+// This file keeps the contents of small files in memory until they are announced, so that sendbatch.go need not have
+// them read again.
+
 // MaxInlineCache is how many bytes of small files are kept in memory for their announcements.
 const MaxInlineCache = 4 << 20
 
@@ -20,7 +23,7 @@ func (c *InlineCache) Put(path string, data []byte) {
 	c.size += len(data)
 }
 
-// MakeRoom drops all that is held if size more bytes do not fit. Files that were not announced yet are then read again.
+// MakeRoom empties the cache if size more bytes would not fit. Files that were not announced yet are then read again.
 func (c *InlineCache) MakeRoom(size int) {
 	if c.size+size > MaxInlineCache || c.data == nil {
 		*c = InlineCache{data: make(map[string][]byte)}

@@ -10,9 +10,10 @@ import (
 	"resonate/syncproto"
 )
 
-// This file reads the small files that go with their announcements. It does not need the loop.
+// This file reads the small files that are sent with their announcements (sendbatch.go). It uses no state of the loop,
+// so a worker can run it.
 
-// roundBuffers has the buffers for the bundled files of a round. These are needed only until they are encoded.
+// roundBuffers pools the buffers for the bundled files of a round. A buffer is needed only until the round is encoded.
 var roundBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // sendWithContents reads the contents that announcements still lack, and sends them.
@@ -43,8 +44,8 @@ func readInline(fo *folder.Folder, path string, size int64) []byte {
 	return data
 }
 
-// readBundled reads those files of an announcement that are not in memory, and appends them to buffer. If one cannot be
-// read, no content is sent inline, and the peer asks for each.
+// readBundled reads the bundled files of a that are not in memory into buffer, and returns the grown buffer. If one
+// cannot be read, the bundle is sent without any contents, and the peer fetches each file.
 func readBundled(fo *folder.Folder, a *syncproto.Announcement, buffer []byte) []byte {
 	for i := 0; i < len(a.Contents); i++ {
 		if f := &a.Files[i]; int64(len(a.Contents[i])) < f.Size {
@@ -58,7 +59,8 @@ func readBundled(fo *folder.Folder, a *syncproto.Announcement, buffer []byte) []
 	return buffer
 }
 
-// readSmall fills data from the start of a file, and reports whether it could.
+// readSmall fills data from the start of a file. It returns false if the read fails, or the ignore rules forbid sending
+// the file.
 func readSmall(fo *folder.Folder, path string, data []byte) bool {
 	if !fo.Rules.MaySend(path) {
 		return false

@@ -8,27 +8,35 @@ import (
 	"resonate/syncproto"
 )
 
-// SilentTime is how long a node may owe an answer until it counts as absent. An election is over by then.
+// This file decides whether a peer is still worth waiting for.
+//
+// A connected peer is absent when it has owed an answer for SilentTime, and has sent no byte in that time (Silence).
+// Its session stays open, and its next message ends the absence. Time in which this process did not run is not counted.
+// Separately, a peer is progressing while it is seen to work on the changes that it was announced (reportWork).
+
+// SilentTime is how long a node may owe an answer before it counts as absent. An election of the lock service's leader
+// is over by then.
 const SilentTime = 2500 * time.Millisecond
 
 // A Silence measures how long a peer has owed an answer and sent nothing at all. TCP may take half a minute to notice a
 // dead connection. Every byte counts, on any stream: on a slow line a whole message can take seconds.
 type Silence struct {
-	since  time.Time // zero: the peer has sent a message since it was last asked
+	since  time.Time // when the oldest unanswered request was sent; zero: there is none
 	Shared bool      // the other peers were asked to probe it, too
 
 	heard atomicTime
 
-	asked   atomicTime // since, for watch
-	check   atomicTime // when watch is to run next; zero: it is not
-	resumed atomicTime // when it last found that this process had stalled
+	asked   atomicTime // a copy of since for watch, which runs outside the loop
+	check   atomicTime // when watch is due next; zero: it is not scheduled
+	resumed atomicTime // when watch last found that this process had stalled
 }
 
-// stallStep is the interval at which a Silence checks that this process runs. A check that is as much overdue shows a
-// stall, during which the peer's answer could not be read.
+// stallStep is the interval at which a Silence checks that this process is running. A check that is overdue by another
+// stallStep shows a stall, during which the peer's answer could not be read.
 const stallStep = SilentTime / 5
 
-// watch looks for a stall, for as long as the latest question may take.
+// watch records a stall of this process. It reschedules itself until SilentTime has passed since both the request and
+// the last stall.
 func (s *Silence) watch() {
 	if s.stalled() {
 		s.resumed.note()
@@ -41,6 +49,7 @@ func (s *Silence) watch() {
 	time.AfterFunc(stallStep, s.watch)
 }
 
+// stalled reports whether watch is overdue, which means that this process has not been running.
 func (s *Silence) stalled() bool {
 	due := s.check.get()
 	return !due.IsZero() && time.Since(due) > stallStep
@@ -58,7 +67,7 @@ func (m *atomicTime) get() time.Time {
 	return time.Time{}
 }
 
-// Asked notes that the peer was sent something that it answers at once.
+// Asked records that the peer was sent a request that it should answer at once.
 func (s *Silence) Asked(now time.Time) {
 	if s.since.IsZero() {
 		s.since = now
@@ -90,7 +99,7 @@ func (s *Silence) Left(now time.Time) time.Duration {
 	return SilentTime - max(0, min(now.Sub(s.since), now.Sub(s.Heard()), now.Sub(s.resumed.get())))
 }
 
-// Absent reports whether the peer has been silent for so long that nothing waits for it any more.
+// Absent reports whether the peer has been silent for so long that callers should stop waiting for it.
 func (s *Silence) Absent(now time.Time) bool { return s.Left(now) <= 0 }
 
 // A heardStream is a stream of a session. It notes when bytes arrive.
@@ -107,21 +116,21 @@ func (h heardStream) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// A node that waits for a peer to take its changes cannot see the transfer: buffers on the way hold megabytes, the peer
-// may fetch from a third node, and then it flushes. So the peer sends an empty acknowledgement at intervals while it is
-// at work. The bytes that it is served count as such a report too.
+// A node that waits for a peer to apply its changes cannot see the progress: network buffers hold megabytes, the peer
+// may fetch from a third node, and then it flushes. So a busy peer sends a work report at intervals, which is an empty
+// Ack. Serving blocks to the peer counts as a report too.
 
-// workReportInterval is that interval.
+// workReportInterval is the time between two work reports.
 const workReportInterval = 2 * time.Second
 
-// reportWork tells a peer that its versions are being fetched or applied, once that has gone on for a while.
+// reportWork sends p a work report every workReportInterval, for as long as its versions are being fetched or applied.
 func (s *Manager) reportWork(p *Peer, now time.Time) {
 	if now.Before(p.reportAt) {
 		s.loop.WakeIn(p.reportAt.Sub(now))
 		return
 	}
 	switch first := p.reportAt.IsZero(); {
-	case first && s.work.Receiving(p): // Applying may walk all that waits, which is too slow for each turn
+	case first && s.work.Receiving(p): // start the timer; Applying is too slow to call in each turn
 	case !first && s.work.Applying(p):
 		s.Send(p, &syncproto.Ack{})
 	default:

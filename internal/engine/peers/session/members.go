@@ -19,19 +19,21 @@ import (
 	"resonate/syncproto/sshconn"
 )
 
+// This file keeps the set of members the same on all nodes, and refuses the nodes that were removed (forgotten).
+//
 // A node sends the set of members to every peer after the hellos, and again whenever the set changes. It merges the
 // sets of its peers into its own. It admits as a member any node that could open a session and shares the folder. A
 // forgotten node gets no more sessions, and tombstones do not wait for it.
 
-// membership is the set of members, and how far it is saved and sent.
+// membership has the set of members, and tracks which state of it was saved and sent.
 type membership struct {
-	cluster *members.Set // safe for others, too; changed by the loop alone
+	cluster *members.Set // any goroutine may read it; only the loop changes it
 	File    members.File
-	applied [32]byte // digest of the set that was last put into effect
-	unsaved bool     // it could not be saved
+	applied [32]byte // the digest of the set when membersChanged last handled it
+	unsaved bool     // the last save has failed
 
 	spread     [32]byte     // digest of the set that all peers were sent
-	spreadMark members.Mark // of that set
+	spreadMark members.Mark // marks that set, so that the next message can have only the changes
 	spreadNext time.Time    // peers are sent no other set before then
 
 	notifies atomic.Bool // see SendsNotices
@@ -39,9 +41,9 @@ type membership struct {
 
 // A ForgottenError reports that a node is no longer a member.
 type ForgottenError struct {
-	Node, By string // names for people
-	Self     bool   // it is this node
-	Left     bool   // it has removed itself
+	Node, By string // the labels of the forgotten node, and of the member that removed it
+	Self     bool   // the forgotten node is this one
+	Left     bool   // the node has removed itself
 }
 
 // how says how the node has ceased to be a member.
@@ -109,14 +111,16 @@ func (s *Manager) membersChanged() {
 	}
 }
 
-// When many nodes meet, the set changes with each of them, and each node would send all of it to all others each time.
-// So a node with more than fewPeers sends only what is new, and then rests by spreadPause for each further peer.
+// When many nodes meet, the set changes with each of them, and each node would send the whole set to all others each
+// time. So a node with more than fewPeers peers sends only the changes, and then pauses for spreadPause for each peer
+// beyond fewPeers.
 const (
 	fewPeers    = 8
 	spreadPause = 50 * time.Millisecond
 )
 
-// spreadMembers sends the set to all peers, if it has changed and that is due.
+// spreadMembers sends the set to all peers and guests if it has changed, unless the pause after the last time is not
+// over.
 func (s *Manager) spreadMembers(now time.Time) {
 	if s.spread == s.applied {
 		return
@@ -133,7 +137,7 @@ func (s *Manager) spreadMembers(now time.Time) {
 	news.Set, s.spreadMark = s.cluster.EncodeSince(s.spreadMark)
 	for _, p := range s.peers {
 		s.Send(p, news)
-		s.learn(p.Known, nil, p) // it may be about a node that has just become a member
+		s.learn(p.Known, nil, p) // learn has skipped the vectors of nodes that were not members yet
 	}
 	for _, p := range s.guests.open {
 		s.Send(p, &syncproto.Members{Set: s.cluster.EncodeFor(members.ID(p.ID))})
@@ -173,14 +177,15 @@ const guestCloseDelay = time.Second
 // closeForgotten ends the sessions with nodes that are forgotten, and no longer waits for them.
 func (s *Manager) closeForgotten() {
 	self, _ := s.cluster.Member(members.ID(s.self))
-	// A member that leaves must be heard first: its peers then end the sessions.
+	// A member that leaves keeps its sessions open, so that the new set reaches its peers. They then close the
+	// sessions.
 	hasLeft := self.Forgotten && self.ForgottenBy == self.ID && !s.o.Guest
 	for p := range s.Receivers() {
 		switch err := s.refusesPeer(p); {
 		case err == nil:
 		case !hasLeft:
 			p.Close(err)
-		case p.Guest: // it is not trusted to do so
+		case p.Guest: // a guest is not trusted to close the session
 			time.AfterFunc(guestCloseDelay, func() { p.Close(err) })
 		}
 	}
@@ -188,13 +193,17 @@ func (s *Manager) closeForgotten() {
 	s.AdvanceHorizon()
 }
 
-// Refuses returns why a node gets no session: it is forgotten, or this node is. Any goroutine may call it.
+// Refuses returns an error if the node id, or this node, was removed from the members, so that the two may have no
+// session. Any goroutine may call it.
 func (s *Manager) Refuses(id merkle.NodeID) error {
 	return cmp.Or(forgottenIn(s.cluster, members.ID(s.self)), forgottenIn(s.cluster, members.ID(id)))
 }
 
-// refusesPeer is Refuses for a session. A store that was removed is still read: this process shows it, and only the
-// heads that members have signed. Whoever connects with the store's key is refused.
+// refusesPeer is Refuses for a session. It also refuses the session if either node has become a guest, or has ceased to
+// be one.
+//
+// A store that was removed is still read, because this process provides its session, and only from heads that members
+// have signed. A remote node that connects with the removed store's key is refused.
 func (s *Manager) refusesPeer(p *Peer) error {
 	if p.IsStore {
 		return s.Refuses(s.self)
@@ -205,11 +214,13 @@ func (s *Manager) refusesPeer(p *Peer) error {
 	return s.Refuses(p.ID)
 }
 
+// isInProcess reports whether l leads to the store, whose side of the session runs in this process.
 func isInProcess(l Link) bool {
 	_, ok := l.(interface{ InProcess() })
 	return ok
 }
 
+// forgottenIn returns a ForgottenError if the node id was removed from set, and otherwise nil.
 func forgottenIn(set *members.Set, id members.ID) error {
 	m, known := set.Member(id)
 	if !known || !m.Forgotten {
@@ -233,7 +244,7 @@ func (s *Manager) handleMembers(p *Peer, m *syncproto.Members) error {
 	if _, err = s.cluster.Merge(list); errors.Is(err, members.ErrFormat) {
 		return err
 	}
-	if err != nil { // there are too many: the peers can do nothing about that
+	if err != nil { // the set is full, which is no protocol violation
 		s.o.Problems.Report(owner, folder.StateDir, fmt.Sprintf("cannot accept all membership changes from peer %s: %v", p.ID.Short(), err),
 			"forget unused members (resonate peers forget), or start again with fewer")
 	} else {
@@ -254,7 +265,7 @@ func (s *Manager) admit(p *Peer) {
 	}
 }
 
-// Label returns what users read for this node. Any goroutine may call it.
+// Label returns the name under which this node is shown to users. Any goroutine may call it.
 func (s *Manager) Label() string {
 	if label := s.cluster.Label(members.ID(s.self)); label != s.self.Short() && label != "" {
 		return label
@@ -262,7 +273,7 @@ func (s *Manager) Label() string {
 	return members.HostOf(Name(s.folder))
 }
 
-// MemberName returns what users read for a node, or "" if it is unknown.
+// MemberName returns the name under which a node is shown to users, or "" if it is unknown.
 func (s *Manager) MemberName(n merkle.NodeID) string {
 	if p := s.peers[n]; p != nil {
 		return p.Label()
@@ -295,7 +306,8 @@ func (s *Manager) IsStore(id merkle.NodeID) bool {
 // HasReceiver reports whether a connected peer or a store takes this node's changes. Any goroutine may call it.
 func (s *Manager) HasReceiver() bool { return s.receives.Load() }
 
-// noteReceivers is called when the peers or the members have changed.
+// noteReceivers updates the results of HasReceiver and SendsNotices. Call it when the peers or the members have
+// changed.
 func (s *Manager) noteReceivers() {
 	has := slices.ContainsFunc(s.cluster.List(), func(m members.Member) bool { return m.Store && !m.Forgotten })
 	for p := range s.Receivers() {

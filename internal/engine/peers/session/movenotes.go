@@ -10,22 +10,27 @@ import (
 	"resonate/syncproto"
 )
 
-// A peer must get the note of a move before any entry of its two names, and must have dealt with it before these are
-// compared. So notes are the first announcements of a session, and nothing overtakes them. Until a note is
-// acknowledged, both sides leave its names out of their comparisons, and compare again afterwards.
+// This file keeps a comparison from undoing a rename. If the old and the new name were compared before the peer has
+// followed the move, they would look like a deletion and a new file, and the peer's edits would not move along.
+//
+// So a peer must get the note of a move before any entry of its two names. Notes are the first announcements of a
+// session, and nothing overtakes them. A note is open from when it is queued until the peer acknowledges it. While a
+// note is open, or this node has yet to follow one, comparisons skip its names. The skipped paths are postponed, and
+// comparePostponed compares the trees again afterwards.
 
 // moveNoteState is the state of the notes between this node and a peer.
 type moveNoteState struct {
-	openNotes map[string]bool // the paths of those that the peer has yet to acknowledge
-	lastNote  string          // the path of the last one that was queued
-	moves     []groupedMove   // see pushOperation
+	openNotes map[string]bool // the paths of the notes that the peer has yet to acknowledge
+	lastNote  string          // the path of the last note that was queued
+	moves     []groupedMove   // the moves whose notes end the queue: see pushOperation
 
-	postponed   time.Time // since when something of the peer's tree is left for later; zero: nothing is
+	postponed   time.Time // when the first of the postponed paths was skipped; zero: none is postponed
 	comparesDue bool      // a note was dealt with since the last comparison began
-	noteAwaited time.Time // until then, a comparison would find the same unless a note arrives
+	noteAwaited time.Time // see AwaitNote
 }
 
-// AwaitNote says that what was postponed waits for a note that has not arrived, at most until some time.
+// AwaitNote records that the postponed paths wait for a note that has not arrived. They are not compared again before
+// until, unless a note is handled first.
 func (p *Peer) AwaitNote(until time.Time) { p.noteAwaited = until }
 
 // postponeTime is how long barriers wait for the comparison of postponed names.
@@ -54,6 +59,7 @@ func (s *Manager) AnnounceNote(n *reconcile.MoveNote, from []*Peer) {
 	})
 }
 
+// announceNote queues a note for the peer, and records it as open if the peer has to follow it.
 func (p *Peer) announceNote(n *reconcile.MoveNote) {
 	if p.hides(n.Entry) {
 		return
@@ -67,7 +73,7 @@ func (p *Peer) announceNote(n *reconcile.MoveNote) {
 	p.openNotes[n.Path], p.lastNote = true, n.Path
 }
 
-// HasNote notes that the peer has dealt with the note at a path, if that is one.
+// HasNote records that the peer has handled the note at path. It does nothing if path is not an open note.
 func (a *moveNoteState) HasNote(path string) {
 	if a.openNotes[path] {
 		delete(a.openNotes, path)
@@ -75,7 +81,8 @@ func (a *moveNoteState) HasNote(path string) {
 	}
 }
 
-// sendLevels answers a peer's comparison, behind the notes.
+// sendLevels answers a peer's request for levels of the tree. If notes have yet to be sent, the answer is queued behind
+// them, so that the peer knows of the moves when it compares.
 func (s *Manager) sendLevels(p *Peer, m *syncproto.AskLevels) {
 	for _, answer := range syncproto.Answer(p.shown, m) {
 		for i, l := range answer.List {
@@ -110,8 +117,9 @@ func (s *Manager) WillMove(p *Peer, path string, e *merkle.Entry) bool {
 	return moves
 }
 
-// mayGiveWay reports whether a path is at or below a name that a move has given only on other nodes, and the peer has
-// yet to deal with a move that competes with that one.
+// mayGiveWay reports whether the peer may have to move path because of competing moves. That is so if path is at or
+// below the target of a move, this node has nothing at that target, and the peer has an open note of a related move to
+// another target.
 func (s *Manager) mayGiveWay(p *Peer, path string) bool {
 	for n := range s.o.Notes.ToAbove(path) {
 		isOpen := func(k *reconcile.MoveNote) bool { return k.To != n.To && p.openNotes[k.Path] }
@@ -122,14 +130,15 @@ func (s *Manager) mayGiveWay(p *Peer, path string) bool {
 	return false
 }
 
-// Postpone notes that something of a peer's tree was left out because of a move.
+// Postpone records that a path of the peer's tree was skipped because of a move, so that the trees are compared again.
+// It also sends the announcements that were held back.
 func (s *Manager) Postpone(p *Peer) {
 	if s.FlushHeld(p); p.postponed.IsZero() {
 		p.postponed = time.Now()
 	}
 }
 
-// CompareAfterNote has the postponed names compared. Call it when this node has dealt with a note.
+// CompareAfterNote schedules a comparison of the postponed paths. Call it when this node has handled a note.
 func (s *Manager) CompareAfterNote() {
 	for _, p := range s.peers {
 		p.comparesDue = true
@@ -151,14 +160,15 @@ func (s *Manager) isMoving(p *Peer, path string) bool {
 		}
 	}
 	for n := range s.o.Notes.ToAbove(path) {
-		if slices.ContainsFunc(s.o.Notes.From(n.From), isOpen) { // this one, or one to which it may give way
+		if slices.ContainsFunc(s.o.Notes.From(n.From), isOpen) { // n itself, or a competing move of the same source
 			return true
 		}
 	}
 	return s.mayGiveWay(p, path) || reconcile.IsNotePath(path) && s.o.DueNotes.Len() > 0
 }
 
-// withoutMoving takes such paths out of a step of the comparison with a peer.
+// withoutMoving removes from a step of the comparison the paths for which isMoving is true, and postpones them. A
+// subtree that contains the target of a pending move is compared name by name instead of being requested whole.
 func (s *Manager) withoutMoving(p *Peer, step *merkle.Step) {
 	if len(p.openNotes)+s.o.DueNotes.Len() == 0 {
 		return
@@ -181,9 +191,10 @@ func (s *Manager) withoutMoving(p *Peer, step *merkle.Step) {
 	step.Entries, step.Absent = slices.DeleteFunc(step.Entries, skip), slices.DeleteFunc(step.Absent, skip)
 }
 
-// comparePostponed compares the trees again when notes were dealt with.
+// comparePostponed compares the trees again if paths were postponed: when all notes are handled, or after postponeTime
+// if some are. It also sets p.Compared after postponeTime, so that barriers do not wait for the remaining notes.
 func (s *Manager) comparePostponed(p *Peer, now time.Time) {
-	if p.openNotes != nil && p.Idle() { // it may have needed no announcement
+	if p.openNotes != nil && p.Idle() { // a note that the peer already had is never sent or acknowledged
 		p.openNotes, p.comparesDue = nil, true
 	}
 	if p.postponed.IsZero() || p.diff != nil {

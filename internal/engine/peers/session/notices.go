@@ -7,19 +7,21 @@ import (
 	"resonate/syncproto"
 )
 
-// A program on a peer must not see a change before those that this machine made earlier: it may take a file "done" for
-// the sign that the others are there. But a small file is read sooner than a large one, and applied sooner by a node
-// that forwards both, and it must not wait. So before a node announces anything, it sends a notice for each change that
-// it has yet to announce. The peer's mount then shows these, and makes a program that opens one wait (package
-// expected).
+// This file sends notices, by which a peer's mount shows this machine's changes in their order.
 //
-// Only a node with a mount asks for notices, and one that is asked by another peer. So a cluster without a mount sends
-// none.
+// A program may take a file named "done" as the sign that the files written before it are there. But a small file is
+// read, and forwarded, sooner than a large one, and it must not wait. So before a node announces anything, it sends a
+// notice for each change that it has yet to announce (openNotices). The peer's mount shows these paths at once, and
+// makes a program that opens one wait (package expected). When the change has been announced, or will not be soon, a
+// notice with only the path closes the first one (closeNotices).
+//
+// A node asks for notices only if it has a mount, or if another peer has asked it for notices. So a cluster without a
+// mount sends none.
 
-// fewQueued is how many announcements always fit one message, which the peer takes in at once.
+// fewQueued is how many announcements always fit in one message, which the peer handles in one step.
 const fewQueued = announceSize/syncproto.MaxInline - 1
 
-// noticeState is what a peer has been sent notices of.
+// noticeState tracks the notices that a peer has been sent, and those that it still needs.
 type noticeState struct {
 	wantsNotices bool
 	askedNotices bool     // this node has asked the peer for notices
@@ -27,8 +29,8 @@ type noticeState struct {
 	noticesDue   bool     // something was queued since the last notices
 	unnoticed    []string // the queued paths that have no notice
 
-	noticed      map[string]syncproto.Notice // these end when no work is left at their paths
-	noticedQueue map[string]bool             // these last while their paths are queued
+	noticed      map[string]syncproto.Notice // open notices, closed when this node has no work left at their paths
+	noticedQueue map[string]bool             // open notices of queued paths, which stay open while those are queued
 }
 
 // WantNotices makes this node ask all its peers for notices, now and later.
@@ -46,6 +48,7 @@ func (s *Manager) SendsNotices() bool { return s.notifies.Load() }
 // UsesNotices reports whether this node has a mount, or passes notices on to a peer that has one.
 func (s *Manager) UsesNotices() bool { return s.mounted || s.SendsNotices() }
 
+// wantsNoticesBesides reports whether a peer other than p has asked for notices. p may be nil.
 func (s *Manager) wantsNoticesBesides(p *Peer) bool {
 	for _, other := range s.peers {
 		if other != p && other.wantsNotices {
@@ -74,14 +77,15 @@ func (s *Manager) startNotices(p *Peer) {
 	}
 }
 
-// noteQueued notes that a path, or with "" another message, was queued for the peer.
+// noteQueued records that path was queued, so that notices are sent before the next announcement. path is "" for an
+// item that is not a path.
 func (n *noticeState) noteQueued(path string) {
 	if n.noticesDue = n.wantsNotices; n.noticesDue && path != "" && len(n.unnoticed) < syncproto.MaxOpenNotices {
 		n.unnoticed = append(n.unnoticed, path)
 	}
 }
 
-// noteDequeued notes that a path has left the queue.
+// noteDequeued records that path has left the queue, so that closeNotices can close its notice.
 func (n *noticeState) noteDequeued(path string) {
 	if n.noticedQueue[path] {
 		delete(n.noticedQueue, path)
@@ -95,16 +99,19 @@ func (p *Peer) admitsNotice(n *syncproto.Notice) bool {
 	return n.Fits() && (has || p.noticedQueue[n.Path] || len(p.noticed)+len(p.noticedQueue) < syncproto.MaxOpenNotices)
 }
 
-// openNotices sends the notices that must precede what was queued.
+// openNotices sends the notices that must precede the queued items: one for each change that this node is still working
+// on, and one for each queued path unless all arrive in one message.
 func (s *Manager) openNotices(p *Peer) {
 	var list []syncproto.Notice
 	work := slices.Collect(s.work.Unannounced(p))
-	if len(work) > 0 || !p.queueFitsOneMessage() { // a notice shows its change at once, and may be of a later one
+	// The mount shows a change as soon as it has its notice. Unfinished work may be later than the queued changes, so
+	// these then need notices too.
+	if len(work) > 0 || !p.queueFitsOneMessage() {
 		list = s.noticesOfQueue(p)
 	}
 	for _, n := range work {
 		sent := p.noticed[n.Path]
-		if n.Change.Stamp == 0 { // it is not published yet
+		if n.Change.Stamp == 0 { // the change is not published yet, so its stamp is predicted
 			if n.Change = sent.Change; n != sent || n.Change.Node != s.self || n.In(s.tree.Get(n.Path)) {
 				n.Change.Node, n.Change.Stamp = s.self, s.catalog.Stamps.Last()+1
 			}
@@ -118,8 +125,8 @@ func (s *Manager) openNotices(p *Peer) {
 	s.sendNotices(p, list)
 }
 
-// queueFitsOneMessage reports whether the peer is to take in all that is queued at once. Otherwise its order counts,
-// which is that of the paths where changes were found together.
+// queueFitsOneMessage reports whether the whole queue will reach the peer in one message. Otherwise the peer sees the
+// changes in the order of the queue, and changes that were found together are queued by path, not by time.
 func (p *Peer) queueFitsOneMessage() bool {
 	return len(p.out) <= fewQueued && !slices.ContainsFunc(p.out[1:], outgoing.isMessage) && len(p.withFiles) == 0
 }

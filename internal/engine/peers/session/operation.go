@@ -11,12 +11,16 @@ import (
 	"resonate/syncproto"
 )
 
+// This file queues changes that cover several paths (see announce.go for the queue). An operation moves or deletes a
+// subtree with one message, from which the peer derives the entries. A peer whose subtree differs asks for the single
+// entries instead (expand). A batch is a run of announcements that the peer applies only when it has all of them.
+
 // An Operation is a move, or a recursive deletion, of a path and everything below it. It is sent as one message.
 type Operation struct {
 	From, To        string      // To is empty for a deletion
-	State, Replaced merkle.Hash // of the subtrees at From and To, before the operation
+	State, Replaced merkle.Hash // the hashes of the subtrees at From and To, before the operation
 	By              reconcile.Author
-	Noted           bool           // its note follows
+	Noted           bool           // the announcement of the move's note follows
 	Horizon         *merkle.Vector // as in syncproto.Move
 	Succeeded       bool           // as in syncproto.Move
 }
@@ -34,11 +38,11 @@ func (s *Manager) AnnounceOperation(op *Operation, from *Peer) {
 // maxMoveGroup is how many moves are sent ahead of their notes.
 const maxMoveGroup = 128
 
-// A groupedMove is a move whose note is at the end of the queue, with those of the others of its group.
+// A groupedMove is one of a run of queued moves whose notes are together at the end of the queue.
 type groupedMove struct{ note, from, to string }
 
-// pushOperation queues an operation. A peer applies moves that follow each other in one turn and with one flush, but
-// a note between them ends that. So a move goes ahead of the notes of the moves just before it.
+// pushOperation queues an operation. A peer applies consecutive moves in one turn and with one flush, but a note
+// between two moves ends the run. So a move is inserted ahead of the notes of the moves just before it.
 func (a *outbox) pushOperation(o outgoing) {
 	if !a.joinsMoves(o.op) {
 		a.moves = nil
@@ -75,6 +79,7 @@ func nested(a, b string) bool {
 	return strings.HasPrefix(b, a) && (len(a) == len(b) || b[len(a)] == '/')
 }
 
+// message returns the Move or RemoveAll message for o, with the sequence number seq.
 func (o *Operation) message(seq uint64) syncproto.Message {
 	by, state := o.By, o.State
 	var uncertain *syncproto.Uncertain
@@ -92,8 +97,8 @@ func (o *Operation) message(seq uint64) syncproto.Message {
 	}
 }
 
-// expand announces each entry that an operation has changed: the new names first, so that a peer always has one of the
-// two.
+// expand replaces the operation seq, which the peer could not apply, by an announcement of each entry that it has
+// changed. The new names go first, so that the peer always has a file under one of its two names.
 func (s *Manager) expand(p *Peer, seq uint64) {
 	u, ok := p.unacked[seq]
 	if !ok || u.op == nil {
@@ -113,8 +118,8 @@ func (s *Manager) expand(p *Peer, seq uint64) {
 	s.Pump(p)
 }
 
-// AnnounceBatch sends as one batch what announce queues: n changes at most. from is a peer that the batch came from, or
-// nil. For unordered, see syncproto.Batch.
+// AnnounceBatch calls announce, which queues at most n changes, and encloses them in a batch if n is at least 2. from
+// is a peer that the batch came from, or nil. For unordered, see syncproto.Batch.
 func (s *Manager) AnnounceBatch(by reconcile.Author, unordered bool, n int, from *Peer, announce func()) {
 	if n < 2 {
 		announce()
@@ -127,7 +132,7 @@ func (s *Manager) AnnounceBatch(by reconcile.Author, unordered bool, n int, from
 			}
 		}
 		if s.forward(from, queue); from != nil {
-			queue(from) // it may be sent parts that came from other peers
+			queue(from) // the source may be sent parts of the batch that came from other peers
 		}
 	}
 	boundary(false)

@@ -10,9 +10,11 @@ import (
 	"resonate/syncproto"
 )
 
-// A peer whose release is too old gets no session. It looks absent then, but it is not lost: with other such peers it
-// goes on granting locks, and it needs the deletions that it has missed. So a node remembers whom it has refused, also
-// across restarts and while that peer is off, until a supported release greets it under the same key.
+// This file remembers the peers that were refused because their release is too old.
+//
+// A refused peer looks absent, but may still be running: together with other old peers it may go on granting locks, and
+// it needs the deletions that it has missed. So a node stores each refusal on disk, and keeps it until a supported
+// release sends a hello with the same key.
 
 // OutdatedPeers has the refusals of the peers that were too old at their last hello. It is safe for concurrent use.
 type OutdatedPeers struct {
@@ -22,9 +24,10 @@ type OutdatedPeers struct {
 	refusals map[merkle.NodeID]string
 }
 
-// An OutdatedError refuses a peer whose release is too old. Both sides show its text, so that names the machine.
+// An OutdatedError refuses a peer whose release is too old. Both machines show the text, so it names the one to
+// upgrade.
 type OutdatedError struct {
-	Name    string // what the peer calls itself
+	Name    string // the peer's label
 	Program string // the path of its program, or ""
 }
 
@@ -51,7 +54,7 @@ func (o *OutdatedPeers) check(p *Peer, h *syncproto.Hello) error {
 	return err
 }
 
-// note stores the refusal of a node. "" removes it.
+// note saves the reason why a node was refused. An empty reason removes the node's record.
 func (o *OutdatedPeers) note(id merkle.NodeID, refusal string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

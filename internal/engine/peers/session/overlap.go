@@ -11,31 +11,35 @@ import (
 	"resonate/syncproto"
 )
 
-// A new node may have the same files as its peer, as after a change from another sync tool. Its tree does not show that
-// until it has read them. So its hello names the top-level directories that it is reading. In those that both nodes
-// have, neither sends contents unasked until their trees have been equal. Each fetches what it turns out to lack.
+// This file avoids sending small files that the peer already has.
+//
+// A new node may have the same files as its peer, as after a switch from another sync tool. Its tree does not show that
+// until it has read them. So its hello names the top-level directories that it has yet to read. In those that both
+// nodes have, neither sends contents with announcements until their trees have been equal. Each fetches what it turns
+// out to lack. One of the two, the leader, publishes first, and the other adopts its versions for equal files.
 
 const (
-	minUnreadFiles = 32  // in a directory that a hello names: fewer cost less than the fetching of all the others
-	maxProbedDirs  = 512 // that are listed for one hello
+	minUnreadFiles = 32  // a hello omits smaller directories, whose files are cheaper to send than to fetch
+	maxProbedDirs  = 512 // the most subdirectories that are listed for one hello
 )
 
-// An overlap is where a peer may have this node's files, whatever the trees say.
+// An overlap lists the top-level directories in which a peer may have this node's files, even if the trees differ.
 type overlap struct {
 	shared      []syncproto.DirTag
 	unconfirmed []syncproto.DirTag // this node's unread directories, until a comparison has shown which the peer has
 
-	led     []syncproto.DirTag // those in which the peer publishes first: see Leads
-	lastLed time.Time          // when this node last adopted a version of it
+	led     []syncproto.DirTag // this node's unread directories, if the peer publishes first: see Leads
+	lastLed time.Time          // when the handshake ended, or NoteLed was last called
 }
 
-// topOf returns the tag of the top-level directory that contains dir. Files in the folder's root have their own.
+// topOf returns the tag of the top-level directory that is or contains dir. The folder's root has a tag of its own.
 func topOf(dir string) syncproto.DirTag {
 	top, _, _ := strings.Cut(dir, "/")
 	return syncproto.TagOf(top)
 }
 
-// overlapOf returns what follows from the hellos.
+// overlapOf computes the overlap from the two hellos. If both nodes have unread directories, the one with a non-empty
+// tree leads, or else the one with the smaller ID.
 func overlapOf(mine, theirs *syncproto.Hello) overlap {
 	o := overlap{shared: theirs.Unread}
 	if hasOwnFiles := !theirs.Root.IsZero() && theirs.Highest == 0; hasOwnFiles {
@@ -60,13 +64,13 @@ func (p *Peer) mayHaveFiles(dir string) bool {
 	return slices.Contains(p.shared, top) || slices.Contains(p.unconfirmed, top)
 }
 
-// Leads reports whether this node is new, and may have the same files in dir as the peer. It then adopts the peer's
-// versions for them. Of two new nodes, one leads.
+// Leads reports whether the peer publishes first in dir, where this new node may have the same files. This node then
+// adopts the peer's versions for them.
 func (p *Peer) Leads(dir string) bool {
 	return len(p.led) > 0 && p.mayHaveFiles(dir) && slices.Contains(p.led, topOf(dir))
 }
 
-// NoteLed notes that such a peer is still announcing directories.
+// NoteLed records that a leading peer is still announcing directories, so that AwaitsLeader goes on waiting.
 func (p *Peer) NoteLed(now time.Time) { p.lastLed = now }
 
 // AwaitsLeader reports whether the new directory dir should not be read yet, since its versions may be on their way.
@@ -89,7 +93,8 @@ func (s *Manager) AnnounceAdopted(path string, v *merkle.Version, from []*Peer) 
 	}
 }
 
-// findOverlap notes in which unread directories a comparison has found something of the peer.
+// findOverlap marks as shared each of this node's unread directories in which a comparison has found entries of the
+// peer. When the comparison ends, the others no longer count as overlap.
 func (s *Manager) findOverlap(p *Peer, found syncproto.Found) {
 	if len(p.unconfirmed) == 0 {
 		return
@@ -115,7 +120,8 @@ func (s *Manager) findOverlap(p *Peer, found syncproto.Found) {
 // Loaded is called when the index is loaded, before any session.
 func (s *Manager) Loaded() { s.unread.Store(s.catalog.RecordCount() == 0) }
 
-// unreadDirs returns the directories for a hello. It reads the disk, so the loop must not call it.
+// unreadDirs returns, on a new node, the top-level directories that have at least minUnreadFiles files. It reads the
+// disk, so the loop must not call it.
 func (s *Manager) unreadDirs() (tags []syncproto.DirTag) {
 	if !s.unread.Load() {
 		return nil
@@ -151,8 +157,8 @@ func (s *Manager) listDir(dir string) (files int, dirs []string) {
 	return files, dirs
 }
 
-// hasCopy reports whether a peer can take the small file e at path from another directory. A peer on this machine
-// is sent it anyway: that is faster than to find and copy each file.
+// hasCopy reports whether a peer can copy the small file e at path from another directory, so that it need not be sent.
+// It returns false for a peer on this machine, where sending is faster than finding and copying each file.
 func (s *Manager) hasCopy(p *Peer, path string, e *merkle.Entry) bool {
 	return p.WasEqual && !p.isLocal() && s.work.IsCopy(path, e)
 }

@@ -19,6 +19,13 @@ import (
 	"resonate/syncproto"
 )
 
+// This file has the life of one session. Serve runs the handshake, and the loop then registers the Peer (join). One
+// goroutine reads the peer's messages, and passes them to the loop one at a time. Workers fetch and serve blocks, and
+// read the small files that are sent with announcements. When a read fails, the loop removes the Peer (leave).
+//
+// A node has at most one registered session with each peer. A newer session replaces the older one, whose goroutines
+// may still be running, so Handle and leave first check IsOpen.
+
 // A Link is an open session with another node: one control stream, and as many block streams as either side opens for
 // its own fetching. *sshconn.Session is one; tests use pipes.
 type Link interface {
@@ -29,10 +36,11 @@ type Link interface {
 	OpenBlocks(ctx context.Context) (io.ReadWriteCloser, error)
 	AcceptBlocks(ctx context.Context) (io.ReadWriteCloser, error)
 	RTT() time.Duration
-	Room() int // bytes that may go over Control now without going beyond a limit of what is sent
+	Room() int // how many bytes the rate limit allows to be sent over Control now
 	Keepalives() (sent, received uint64)
 }
 
+// traffic counts the messages, bytes and keep-alives of sessions.
 type traffic struct {
 	syncproto.Counts
 	keepSent, keepReceived uint64
@@ -42,54 +50,57 @@ type traffic struct {
 // package writes its fields, except for Silence.
 type Peer struct {
 	ID        merkle.NodeID
-	Name      string // its own; users read Label
+	Name      string // what the peer calls itself; show Label to users instead
 	cluster   *members.Set
 	Link      Link
 	conn      *syncproto.Conn
 	Source    *transfer.Source
 	Close     context.CancelCauseFunc
 	Since     time.Time
-	distant   bool        // it has DistantStreams block streams
-	helloCut  bool        // the hello had no room for what this node has seen
-	helloRoot merkle.Hash // the root in that hello
+	distant   bool        // this node fetches from it over DistantStreams block streams
+	helloCut  bool        // this node's hello was too long, and lacks some of what the members have seen
+	helloRoot merkle.Hash // the root in this node's hello
 	route
 	distance
 
 	// These never change, so any goroutine may read them.
-	Guest   bool // it may only read: see guests.go
-	IsStore bool // it is the encrypted store, which only announces entries and serves blocks: see store.go
+	Guest   bool // the peer may only read: see guests.go
+	IsStore bool // the peer is the encrypted store, which only announces entries and serves blocks: see store.go
 
 	peerView
 	Skew     Skew
 	Silence  Silence
-	worked   atomicTime // when it last fetched content, or reported work
-	reportAt time.Time  // when it is next notified of work on its versions; zero: there is none
+	worked   atomicTime // when the peer last fetched content from this node, or sent a work report
+	reportAt time.Time  // when reportWork next checks for work to report; zero: there is no work
 
 	outbox
-	DrainedAt  time.Time              // when it had last acknowledged everything, with nothing queued
+	DrainedAt  time.Time              // when the outbox was last found empty, with all acknowledged
 	acks       []uint64               // to be sent
 	theirs     map[string]merkle.Hash // versions that the peer has announced since the roots were last equal
 	confirming map[string]merkle.Hash // versions that Confirms has announced
 
-	Root     merkle.Hash       // the last that the peer has reported
-	Seen     merkle.Vector     // what the peer had seen then: all of it is in that tree
-	Known    []syncproto.Known // what it knew then of each member
+	Root     merkle.Hash       // the last root hash that the peer has reported
+	Seen     merkle.Vector     // the changes that the tree with that root includes
+	Known    []syncproto.Known // what each member had seen, according to the same message
 	WasEqual bool              // the roots were equal once in this session
-	InOrder  bool              // no comparison has asked it for versions since they last were, or since a barrier behind all
-	// All that the peer had at the session's start is here or was asked for. It announces what it has got since.
+	// InOrder is true while the peer's announcements arrive in the order of its changes. A comparison clears it,
+	// because it asks for versions in any order. Equal roots set it, and so does the replica when it sends a barrier.
+	InOrder bool
+	// Compared is true once this node has, or has asked for, all that the peer had at the start of the session. The
+	// peer announces later changes by itself.
 	Compared          bool
 	RootSent          bool      // the peer has sent a Root
-	sentRoot          rootKey   // the last Root that it was sent
-	sentRootAt        time.Time // when; zero: the roots were compared since
+	sentRoot          rootKey   // the summary of the last Root that the peer was sent
+	sentRootAt        time.Time // when that Root was sent; zero: compareLate has nothing to do
 	diff              *syncproto.Diff
-	entries, subtrees []string      // that diff has found, and that are not asked for yet
-	askedAt           time.Time     // when the last of them were
-	diffed            diffKey       // of the last comparison
-	seenAtDiff        merkle.Vector // what this node had seen when that began
-	diffObsolete      bool          // this node has had the tree of Root since then
+	entries, subtrees []string      // paths that diff has found, and that are not requested yet
+	askedAt           time.Time     // when sendAsks last sent a request
+	diffed            diffKey       // the inputs of the last comparison
+	seenAtDiff        merkle.Vector // what this node had seen when the last comparison began
+	diffObsolete      bool          // this node has had the peer's Root, so diff can find nothing new
 	seenEarlier       merkle.Vector // what the peer was known to have seen before this session
 
-	deferredAsks []string // see defersAnswer
+	deferredAsks []string // requested paths that are not announced yet: see defersAnswer
 
 	diffRequests
 	overlap
@@ -97,11 +108,11 @@ type Peer struct {
 	audiences
 	hubState
 
-	NearlyFull bool         // it has reported less room than RoomForInline, or a rate limit
+	NearlyFull bool         // the peer has reported less free space than RoomForInline, or a rate limit
 	Had        merkle.Stamp // this node's last stamp when the trees were last equal
 }
 
-// Backlog implements syncproto.Line, for a link that does.
+// Backlog implements syncproto.Line. known is false if the link does not implement it.
 func (p *Peer) Backlog() (bytes, rate int64, known bool) {
 	if line, ok := p.Link.(syncproto.Line); ok {
 		return line.Backlog()
@@ -109,8 +120,8 @@ func (p *Peer) Backlog() (bytes, rate int64, known bool) {
 	return 0, 0, false
 }
 
-// checkClock logs when the peer's clock has come to differ much from this machine's, or no longer does. The peer learns
-// of that from a root.
+// checkClock logs when the peer's clock begins or ceases to differ much from this machine's. It then has a Root sent,
+// whose time lets the peer notice the difference too.
 func (p *Peer) checkClock(log *slog.Logger, now time.Time) {
 	ahead, changed := p.Skew.changed(now)
 	switch {
@@ -128,10 +139,11 @@ func (p *Peer) checkClock(log *slog.Logger, now time.Time) {
 // errRetry ends a session that should be retried at once.
 var errRetry = errors.New("the folder is being shared with another node right now: try again")
 
+// errReplaced ends a session when the same node has opened another one.
 var errReplaced = errors.New("replaced by a newer session")
 
-// Serve syncs the folder with the node at the other end of link until the session ends or ctx does. It returns why the
-// peer must be refused, or nil where the session simply ended.
+// Serve syncs the folder with the node at the other end of link, until the session or ctx ends. It returns nil if the
+// session simply ended. Otherwise the error says why the peer was refused, or that the caller should reconnect.
 func (s *Manager) Serve(ctx context.Context, link Link, deliver Deliver) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -165,7 +177,7 @@ func (s *Manager) Serve(ctx context.Context, link Link, deliver Deliver) error {
 	return s.serve(ctx, p, hello, deliver)
 }
 
-// startPeerWorkers starts the goroutines of a session. They end with ctx, with the source, or when stop is closed.
+// startPeerWorkers starts the goroutines of a session. They exit when ctx ends, p.Source is closed, or stop is closed.
 func (s *Manager) startPeerWorkers(ctx context.Context, p *Peer, stop <-chan struct{}) {
 	for range nearStreams {
 		if !p.Guest {
@@ -180,7 +192,7 @@ func (s *Manager) startPeerWorkers(ctx context.Context, p *Peer, stop <-chan str
 		s.loop.Go(func() { s.o.Met(ctx, p.Link) })
 	}
 	s.loop.Go(func() { s.loadAndSend(ctx, p) })
-	s.loop.Go(func() { // the queue to the peer has room again
+	s.loop.Go(func() { // resume announcing whenever the connection's send queue has room again
 		for {
 			select {
 			case <-p.conn.Drained():
@@ -192,18 +204,21 @@ func (s *Manager) startPeerWorkers(ctx context.Context, p *Peer, stop <-chan str
 	})
 }
 
-// serve runs an accepted session: one reader of messages, some fetchers, some servers of blocks.
+// serve runs a session after its handshake. It registers the peer, starts the workers, and delivers the peer's messages
+// until the session ends.
 func (s *Manager) serve(ctx context.Context, p *Peer, hello *syncproto.Hello, deliver Deliver) error {
 	if err := s.loop.Do(ctx, func() { s.join(p, hello) }); err != nil {
 		return nil
 	}
 	stop := make(chan struct{})
-	// The loop starts them: once it has ended, Run waits for the workers and none may be added.
+	// The workers are started in the loop to avoid a race with shutdown: once the loop has ended, the replica waits for
+	// its workers, and none may be added.
 	_ = s.loop.Do(context.WithoutCancel(ctx), func() { s.startPeerWorkers(ctx, p, stop) })
 	var err error
 	for err == nil { // deliver waits until a message is handled, so that a peer cannot fill the memory
 		var m syncproto.Message
-		// This is the gate for guests. It precedes deliver, which takes some messages past Handle.
+		// Messages that a guest may not send are dropped here and not in Handle, because deliver handles some messages
+		// without calling Handle.
 		if m, err = p.receive(); err == nil && (!p.Guest || syncproto.GuestMaySend(m)) {
 			err = deliver(ctx, p, m)
 		}
@@ -242,6 +257,7 @@ func (p *Peer) receive() (syncproto.Message, error) {
 	return m, err
 }
 
+// acceptStreams serves each block stream that the peer opens, until the session ends.
 func (s *Manager) acceptStreams(ctx context.Context, p *Peer) {
 	for {
 		stream, err := p.Link.AcceptBlocks(ctx)
@@ -260,7 +276,7 @@ func (s *Manager) acceptStreams(ctx context.Context, p *Peer) {
 	}
 }
 
-// A countingStream counts the bytes written to a block stream, and notes when.
+// A countingStream counts the bytes written to a block stream, and records the time of the last write.
 type countingStream struct {
 	io.ReadWriter
 	sent *atomic.Int64
@@ -274,16 +290,17 @@ func (c countingStream) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// Label returns what users read for the peer. Any goroutine may call it.
+// Label returns the name under which the peer is shown to users. Any goroutine may call it.
 func (p *Peer) Label() string {
 	var label string
-	if p.cluster != nil { // else the handshake is yet to come
+	if p.cluster != nil { // it is nil before the handshake
 		label = p.cluster.Label(members.ID(p.ID))
 	}
 	return cmp.Or(label, members.HostOf(p.Name), p.ID.Short())
 }
 
-// bye returns the error for a peer's last message. A paused peer has begun that with its own name for itself.
+// bye converts the peer's Bye to an error. A paused peer begins the reason with its own name, which bye replaces with
+// the label that users know here.
 func (p *Peer) bye(m *syncproto.Bye) error {
 	if _, until, paused := strings.Cut(m.Reason, " is paused"); paused {
 		return &ByeError{p.Label() + " is paused" + until}
@@ -291,18 +308,19 @@ func (p *Peer) bye(m *syncproto.Bye) error {
 	return &ByeError{m.Reason}
 }
 
-// A ByeError is what a peer said when it left.
+// A ByeError has the reason that a peer gave for closing the session.
 type ByeError struct{ Reason string }
 
 func (e *ByeError) Error() string { return "peer reports: " + e.Reason }
 
-// join adds a session after its handshake.
+// join registers a session after its handshake, and sends the first messages. If the peer is refused, join closes the
+// session instead.
 func (s *Manager) join(p *Peer, h *syncproto.Hello) {
-	if err := cmp.Or(s.host.Paused(), s.host.CheckRoom(p)); err != nil { // since the hellos
+	if err := cmp.Or(s.host.Paused(), s.host.CheckRoom(p)); err != nil { // either may have changed since the hellos
 		p.Close(err)
 		return
 	}
-	if err := s.refusesPeer(p); err != nil { // likewise
+	if err := s.refusesPeer(p); err != nil { // so may the set of members
 		p.Close(err)
 		return
 	}
@@ -345,7 +363,8 @@ func (s *Manager) join(p *Peer, h *syncproto.Hello) {
 	s.askForNotices()
 	p.AnnounceWaiting(s.o.Waiting.Paths())
 	s.reelect()
-	// This peer has not heard of the changes since the hello, and it may be long until all is quiet here.
+	// The peer needs a root if the hello was incomplete, or if the tree has changed since. The regular root is sent
+	// only when the tree is quiet, which may take long.
 	if p.helloCut || p.helloRoot != s.tree.Root().State {
 		s.SendRoot(p)
 	}
@@ -359,7 +378,8 @@ func (s *Manager) join(p *Peer, h *syncproto.Hello) {
 	s.work.RetryIncoming(p)
 }
 
-// leave cleans up after a session. left are the fetches that it had not begun.
+// leave cleans up after a session. left has the fetches that were queued for the peer and not started, and err is the
+// error of the last read.
 func (s *Manager) leave(p *Peer, left []*transfer.Job, err error) {
 	transfer.TakeBack(left)
 	s.host.Closed(p)
@@ -375,8 +395,8 @@ func (s *Manager) leave(p *Peer, left []*transfer.Job, err error) {
 	}
 }
 
-// disconnectCause returns why a session has ended. err is the result of the last read. A peer that stops says so, but a
-// killed one cannot.
+// disconnectCause returns why a session has ended. err is the result of the last read. A peer that shuts down gives a
+// reason, which the link reports. A killed peer gives none.
 func disconnectCause(l Link, err error) string {
 	if err != nil && !errors.Is(err, io.EOF) {
 		return err.Error()
@@ -402,7 +422,7 @@ func (s *Manager) Remove(p *Peer) {
 	s.host.Disconnected(p)
 }
 
-// CloseAll ends all sessions when Run does.
+// CloseAll closes all sessions. The replica calls it when it stops.
 func (s *Manager) CloseAll() {
 	for p := range s.Receivers() {
 		p.Close(loop.ErrStopped)
@@ -410,6 +430,7 @@ func (s *Manager) CloseAll() {
 	}
 }
 
+// add adds the counters of a session to t.
 func (t *traffic) add(p *Peer) {
 	c := p.conn.Counts()
 	t.MessagesSent += c.MessagesSent

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// endedLink is a link that knows how it ended, or not.
+// An endedLink is a link that reports err as the reason why it has ended.
 type endedLink struct {
 	Link
 	err error
@@ -14,7 +14,7 @@ type endedLink struct {
 
 func (p endedLink) Err() error { return p.err }
 
-// TestDisconnectCauseComesFromTheReadOrTheLink checks that a killed peer is not reported to have shut down.
+// A killed peer gives no reason, and must not be reported to have shut down.
 func TestDisconnectCauseComesFromTheReadOrTheLink(t *testing.T) {
 	disconnect, format := errors.New("peer ended the session: it shuts down"), errors.New("nonsense")
 	for _, row := range []struct {

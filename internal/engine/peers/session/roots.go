@@ -9,16 +9,23 @@ import (
 	"resonate/syncproto"
 )
 
-// rootDelay is how long nothing must have changed before a node sends its root. knowledgeDelay applies instead if only
-// what it has seen is new. A peer whose root differs has answerDelay to send a new one before it is asked for the
-// difference: most often it is about to reach the same root.
+// This file decides when a node sends the root hash of its tree, and what follows from a peer's root.
+//
+// A node sends a Root when its tree is quiet, the peer has acknowledged everything, and the message would tell the peer
+// something new. Equal roots prove that the two nodes are in sync, and let the horizon advance (horizon.go). Different
+// roots start a comparison (exchange.go), but usually only once this node has no changes under way, which might explain
+// the difference. In a large cluster, most roots travel through a hub (hub.go).
+
+// rootDelay is how long the tree must be quiet before a node sends its root. knowledgeDelay applies instead if the root
+// is the same, and only the members' vectors are new. A peer whose root differs has answerDelay to send a new one
+// before the trees are compared, because it is usually about to reach the same root.
 const (
 	rootDelay      = 15 * time.Millisecond
 	knowledgeDelay = 500 * time.Millisecond
 	answerDelay    = 500 * time.Millisecond
 )
 
-// A rootKey sums up a Root message, to detect whether the next one would be news.
+// A rootKey summarizes a Root message, to detect whether the next one would differ.
 type rootKey struct {
 	state, knowledge merkle.Hash
 	hub              merkle.NodeID
@@ -32,10 +39,11 @@ type rootParts struct {
 	agreement func() agreement
 }
 
-// rootKeyFor sums up the Root that a peer would be sent now.
+// rootKeyFor returns the summary of the Root that p would be sent now. If this node is p's hub and the two roots are
+// equal, it also returns the list of the nodes that agree.
 func (s *Manager) rootKeyFor(p *Peer, parts rootParts) (key rootKey, a agreement) {
-	key = rootKey{state: s.tree.Root().State, knowledge: merkle.Hash{1}, hub: s.hub} // an empty folder is reported, too
-	if !p.Indirect {                                                                 // what members have seen travels the same route as changes
+	key = rootKey{state: s.tree.Root().State, knowledge: merkle.Hash{1}, hub: s.hub} // never the zero key
+	if !p.Indirect {                                                                 // an indirect peer gets the vectors through the gateways
 		key.knowledge = parts.knowledge()
 	}
 	if p.hub == s.self && p.Root == key.state {
@@ -67,7 +75,8 @@ func (p *Peer) Reported(node merkle.NodeID) merkle.Vector {
 	return nil
 }
 
-// sendRootIfDue sends a peer the root if that is news, once the peer has acknowledged all announcements.
+// sendRootIfDue sends p a Root if the tree is quiet, p has acknowledged all announcements, and the message differs from
+// the last one. If a delay applies, it schedules a wake-up of the loop.
 func (s *Manager) sendRootIfDue(p *Peer, now time.Time, parts rootParts) {
 	if s.work.Unsettled() || p.diff != nil {
 		return
@@ -79,7 +88,7 @@ func (s *Manager) sendRootIfDue(p *Peer, now time.Time, parts rootParts) {
 		return
 	}
 	quiet := now.Sub(s.LastChange)
-	// more may come, and a root costs the hashes of all directories on the way
+	// More changes may follow, and each new root needs the hashes of all directories above the changed paths.
 	if wait := max(rootDelay, s.work.BurstPause(s.changes)) - quiet; wait > 0 {
 		s.loop.WakeIn(wait)
 		return
@@ -113,16 +122,16 @@ func (s *Manager) sendRootIfDue(p *Peer, now time.Time, parts rootParts) {
 	root := s.rootFor(p, reports.roots)
 	root.Ask = ask
 	if p.Indirect {
-		// The peer's own row shows it whether it was restored from a backup.
+		// An indirect peer gets only two vectors. Its own lets it detect that it was restored from a backup.
 		root.Members = slices.DeleteFunc(root.Members, func(k syncproto.Known) bool { return k.Node != s.self && k.Node != p.ID })
 	}
 	s.Send(p, root)
 	s.compareLate(p, now)
 }
 
-// gathersKnowledge reports whether news of what the members have seen waits for more. In a long chain, each node's news
-// would otherwise travel the whole length by itself. So the nodes wait for different times, and the first one's Root
-// collects the news of all others on its way.
+// gathersKnowledge reports whether a Root that has only new vectors is delayed to collect more of them. In a long chain
+// of nodes, each node's vector would otherwise travel the whole length by itself. So the nodes wait for different
+// times, and the first one's Root collects the vectors of all others on its way.
 func (s *Manager) gathersKnowledge(p *Peer, now time.Time) bool {
 	if len(s.members) <= smallMesh || len(s.peers) == 1 || p.passOn || p.ID == s.hub {
 		return false
@@ -130,7 +139,8 @@ func (s *Manager) gathersKnowledge(p *Peer, now time.Time) bool {
 	return s.delayRoot(p, gatherTime/2+gatherTime*time.Duration(s.self[0])/256, now)
 }
 
-// lacksOnlyJournals reports whether a peer has got all announcements, and acknowledged all but those of journals.
+// lacksOnlyJournals reports whether nothing is queued for a direct member, and it has acknowledged everything except
+// the journals of databases.
 func (p *Peer) lacksOnlyJournals() bool {
 	for _, u := range p.unacked {
 		if _, role := appfiles.Of(u.path, appfiles.ByName); role != appfiles.Journal {
@@ -140,8 +150,9 @@ func (p *Peer) lacksOnlyJournals() bool {
 	return len(p.out) == 0 && !p.Indirect && !p.Guest && !p.IsStore
 }
 
-// sendKnowledge sends a root early if the members have seen more. A peer that has changed or moved a database takes a
-// third machine's journal only when it knows that this machine has seen that change.
+// sendKnowledge sends a Root despite unacknowledged journals, if the members' vectors have changed. Both sides would
+// otherwise wait: a peer that has changed or moved a database accepts a third machine's journal only once it knows that
+// the third machine has seen that change.
 func (s *Manager) sendKnowledge(p *Peer, now time.Time, parts rootParts) {
 	switch wait := knowledgeDelay - now.Sub(s.LastChange); {
 	case parts.knowledge() == p.sentRoot.knowledge:
@@ -177,7 +188,8 @@ func (s *Manager) rootMessage(equal []syncproto.RootID) *syncproto.Root {
 	return m
 }
 
-// compareLate is CompareRoots after this node has sent its root. It gives the peer time to answer.
+// compareLate calls CompareRoots once after this node has sent its root. If the roots differ, it first gives the peer
+// time to send a new one.
 func (s *Manager) compareLate(p *Peer, now time.Time) {
 	switch wait := s.answerIn(p, now); {
 	case p.sentRootAt.IsZero():
@@ -189,42 +201,43 @@ func (s *Manager) compareLate(p *Peer, now time.Time) {
 	}
 }
 
-// CompareRoots runs when either root becomes known. Equal roots mean that both nodes have seen the same. Different
-// roots start a comparison.
+// CompareRoots acts on this node's root and the peer's last one. If they are equal, it records that both nodes have
+// seen the same changes. Otherwise it starts or schedules a comparison.
 func (s *Manager) CompareRoots(p *Peer) {
 	root := s.tree.Root().State
-	if p.Guest { // it compares, and asks
+	if p.Guest { // only the guest compares trees
 		if p.HasTree(s.tree) {
 			p.noteEqual()
 		}
 		return
 	}
 	if s.o.SendOnly && p.Seen.Covers(s.catalog.Seen()) {
-		p.WasEqual, p.Compared = true, true // in all that counts
+		p.WasEqual, p.Compared = true, true // the peer has all of this node's changes, which is all that matters
 	}
 	if root != p.Root {
-		// A peer that cannot apply announcements may still have versions from before the session.
+		// The first comparison does not wait for acknowledgements, because a peer that cannot apply announcements may
+		// still have versions from before the session.
 		if !p.Compared || !s.work.Changing() && !p.HasUnsent() {
 			s.StartDiff(p)
 		} else {
-			p.compareLater() // neither root need change again
+			p.compareLater() // no later Root may come to trigger the comparison
 		}
 		return
 	}
 	p.noteEqual()
 	s.lastEqual[p.ID] = root
-	if !p.HasUnsent() { // it has not applied them
+	if !p.HasUnsent() { // equal roots do not cover the versions that wait for open files
 		p.AnnounceWaiting(s.o.Waiting.Paths())
 	}
 	s.work.RootsEqual()
 	s.noteCaughtUp(p)
-	if s.Compares(p) { // the peer reports that only a moment later
+	if s.Compares(p) { // the peer has now seen the same, although it reports that only later
 		p.Had = s.catalog.Seen().Of(s.self)
 		s.catalog.NoteKnown(s.catalog.Seen())
 	}
 }
 
-// compareLater has compareLate compare the roots, as if this node had just sent its own.
+// compareLater schedules compareLate, as if this node had just sent its root.
 func (p *Peer) compareLater() {
 	if p.sentRootAt.IsZero() {
 		p.sentRootAt = time.Now()

@@ -9,10 +9,13 @@ import (
 	"resonate/pkg/encoding/delta"
 )
 
+// This file estimates how far away a peer is. For a peer on the same machine, compression and differences within blocks
+// would only cost processor time.
+
 // distance is what is known of how far away a peer is. Any goroutine may use it.
 type distance struct {
 	onDisk   atomic.Bool  // one of the two nodes has started the other, for a folder on its own machine
-	shortest atomic.Int64 // see leastRTT
+	shortest atomic.Int64 // the shortest round trip so far, in nanoseconds
 }
 
 // leadsToDisk reports whether this node has started the peer, for a folder on this machine.
@@ -43,7 +46,8 @@ func (p *Peer) isLocal() bool {
 // usesDifferences reports whether the two nodes send each other only what has changed within a block.
 func (p *Peer) usesDifferences() bool { return !p.IsStore && !p.isLocal() }
 
-// fetchesDifference reports whether the peer gets a file cheaper by asking for it, if it has an older version.
+// fetchesDifference reports whether a peer with an older version gets e cheaper by fetching the difference than by
+// being sent the whole content.
 func (p *Peer) fetchesDifference(e *merkle.Entry) bool {
 	return p.usesDifferences() && e.Live() && e.Size >= delta.MinSize
 }

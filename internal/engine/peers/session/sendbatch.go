@@ -9,23 +9,28 @@ import (
 	"resonate/syncproto"
 )
 
-// A announceRound collects the announcements that are sent to a peer together.
+// This file builds a round: the announcements that are taken from a peer's queue (announce.go) and sent together. The
+// loop looks up the versions, and decides which small files are sent with them. If a file must be read first, the round
+// goes to the worker loadAndSend, and so do later rounds until the worker is idle, which keeps their order.
+
+// An announceRound collects the announcements that are sent to a peer together.
 type announceRound struct {
 	s      *Manager
 	p      *Peer
 	list   []syncproto.Announcement
-	bytes  int  // about as many as list takes
-	budget int  // bytes after which it takes no more contents, except those of edits
+	bytes  int  // the estimated size of list
+	budget int  // the size from which only edits get their contents
 	room   int  // bytes of files that the rate limit still allows
 	loads  bool // some files are still to be read
 }
 
+// beginRound returns an empty round. It first logs all state that the round may reveal, as Send does.
 func (s *Manager) beginRound(p *Peer, budget int) *announceRound {
 	_ = s.catalog.WriteAhead()
 	return &announceRound{s: s, p: p, budget: budget, room: p.room()}
 }
 
-// sendRound announces the next paths, up to an operation.
+// sendRound announces a round of paths from the head of the queue. It stops at an item that is a message of its own.
 func (s *Manager) sendRound(p *Peer, budget int) {
 	r := s.beginRound(p, budget)
 	paths := 0 // often one, between the moves of many files
@@ -46,7 +51,8 @@ func (s *Manager) sendRound(p *Peer, budget int) {
 	r.send()
 }
 
-// ends reports whether further paths should wait for another round, which has room for their contents.
+// isFull reports whether further paths should wait for the next round, which has room for their contents. A round is
+// never full while something urgent is queued behind them.
 func (r *announceRound) isFull() bool {
 	return (r.bytes >= r.budget || r.p.inlineFull()) && !r.p.hasUrgent()
 }
@@ -66,8 +72,8 @@ func (r *announceRound) send() {
 	}
 }
 
-// addPath adds the synced version of a path to a round, or the one that waits to replace it. It returns the
-// announcement, which is valid until the next call; nil if the peer needs none.
+// addPath adds the synced version of a path to the round, or the version that waits to replace it. It returns the
+// announcement, which is valid until the next call, or nil if the peer needs none.
 func (r *announceRound) addPath(path string, inline bool) *syncproto.Announcement {
 	a := r.addVersion(path, inline)
 	if v, waits := r.s.o.Waiting.Get(path); a != nil && waits {
@@ -91,7 +97,7 @@ func (r *announceRound) addVersion(path string, inline bool) *syncproto.Announce
 	if n := s.o.Notes.Get(path); n != nil {
 		a.Vacated = n.Vacated(s.tree)
 	}
-	if a.Database = s.work.DatabaseDigest(path, e); !s.o.Waiting.Has(path, e) { // else the peer asks for its content
+	if a.Database = s.work.DatabaseDigest(path, e); !s.o.Waiting.Has(path, e) { // a waiting version is sent without content
 		a.Supply = s.supplyOf(p, a)
 		u.inlineBytes = r.addContent(a, inline)
 	}
@@ -132,7 +138,7 @@ func (r *announceRound) addContent(a *syncproto.Announcement, read bool) int {
 	}
 	switch data := s.Inline.data[a.Path]; {
 	case e.Kind != merkle.File || !s.folder.Rules.MaySend(a.Path):
-	case s.lazy[p.ID] && e.Version.Vector.Of(p.ID) == 0: // it keeps what it uses: only files that it once wrote are sent unasked
+	case s.lazy[p.ID] && e.Version.Vector.Of(p.ID) == 0: // a lazy peer is sent only files that it once wrote
 	case !a.Edit && !read && p.fetchesDifference(e):
 	case !a.Edit && room > 0 && s.hasCopy(p, a.Path, e):
 	case len(data) > 0 && len(data) <= room:
@@ -150,10 +156,12 @@ func fitsInline(e *merkle.Entry) bool {
 	return e.Kind == merkle.File && e.Size > 0 && e.Size <= syncproto.MaxInline
 }
 
-// toLoad is a placeholder for the bytes of a file that are still to be read.
+// toLoad is a placeholder for a content that is still to be read. sendWithContents recognizes it by being empty but not
+// nil.
 var toLoad = make([]byte, 0, 1)
 
-// loadAndSend reads the small files that go with their announcements, and sends these.
+// loadAndSend is a session's worker for loads. It reads the small files of each round and sends the round, until ctx
+// ends.
 func (s *Manager) loadAndSend(ctx context.Context, p *Peer) {
 	for {
 		select {
@@ -171,7 +179,8 @@ func (s *Manager) loadAndSend(ctx context.Context, p *Peer) {
 	}
 }
 
-// describe adds to an announcement what spares the peer a round trip.
+// describe adds details to an announcement: for a directory its number of entries and its mtime, and for a file its
+// block list, or the difference to the previous list, which saves the peer a round trip.
 func (s *Manager) describe(p *Peer, a *syncproto.Announcement) {
 	switch e := a.Entry; {
 	case e.Kind == merkle.Dir:

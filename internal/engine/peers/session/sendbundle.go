@@ -8,10 +8,15 @@ import (
 	"resonate/syncproto"
 )
 
-// bundledCost is how many bytes a file in a bundle counts beside its content, among those in flight.
+// This file sends a new directory together with its small files, as a bundle in one announcement, which is much cheaper
+// than an announcement for each file. The directory is queued with a mark (outbox.withFiles), and its files are listed
+// only when it leaves the queue. sendmorebundles.go handles the files that do not fit.
+
+// bundledCost is how many bytes a bundled file counts against the flow control limits, in addition to its content.
 const bundledCost = 64
 
-// bareCost is what it counts without its content. The peer then keeps a state for each file, which maxUnackedRemote bounds.
+// bareCost is how many bytes a bundled file counts if it is sent without its content. The peer keeps state for each of
+// these files, so the cost is chosen to allow about maxUnackedRemote of them.
 const bareCost = maxInline / maxUnackedRemote
 
 // announceWithFiles queues a directory for announcement, and all files in it that fit a bundle.
@@ -21,8 +26,8 @@ func (a *outbox) announceWithFiles(dir string) {
 	}
 }
 
-// AnnounceBundle queues a directory with its first or a further bundle for all peers but those that it came from. The
-// contents stay in memory for that.
+// AnnounceBundle queues new files of dir for all peers except those in from, and caches their contents. Unless further
+// is true, they are the directory's first bundle, and the directory is queued with them.
 func (s *Manager) AnnounceBundle(dir string, paths []string, contents [][]byte, further bool, from []*Peer) {
 	var last *Peer
 	if len(from) > 0 {
@@ -47,7 +52,7 @@ func (s *Manager) AnnounceBundle(dir string, paths []string, contents [][]byte, 
 	}
 }
 
-// AnnounceWithheld announces paths that the peers lack, and that Work.Withholds has kept from them. They are sorted.
+// AnnounceWithheld announces paths that the peers lack because Work.Withholds has held them back. paths must be sorted.
 func (s *Manager) AnnounceWithheld(paths []string) {
 	s.forward(nil, func(p *Peer) {
 		announce := bundling(s, p)
@@ -57,8 +62,8 @@ func (s *Manager) AnnounceWithheld(paths []string) {
 	})
 }
 
-// bundling returns a function that announces entries which a peer lacks, parents first. Small files go with their
-// directories.
+// bundling returns a function that queues an entry that p lacks. Call it for parents before their children. It skips
+// the small files that will be bundled with their directories.
 func bundling(s *Manager, p *Peer) func(path string, e *merkle.Entry) {
 	withFiles := make(map[string]bool)
 	return func(path string, e *merkle.Entry) {
@@ -77,7 +82,7 @@ func bundling(s *Manager, p *Peer) func(path string, e *merkle.Entry) {
 	}
 }
 
-// announceSubtree announces all at and below a path, where the peer has nothing.
+// announceSubtree queues top and all paths below it, for a peer that has none of them.
 func (s *Manager) announceSubtree(p *Peer, top string) {
 	announce := bundling(s, p)
 	if e := s.tree.Get(top); e != nil {
@@ -89,7 +94,9 @@ func (s *Manager) announceSubtree(p *Peer, top string) {
 		}
 		return
 	}
-	for dir := range s.tree.Parents(top) { // the peer reads a directory when it hears of it, and then needs all its files
+	// A peer that may have the files reads a directory as soon as it is announced, and then needs the versions of all its
+	// files. So each directory is followed by its files, before any subdirectory that has entries.
+	for dir := range s.tree.Parents(top) {
 		if e := s.tree.Get(dir); e != nil {
 			announce(dir, e)
 		}
@@ -101,8 +108,9 @@ func (s *Manager) announceSubtree(p *Peer, top string) {
 	}
 }
 
-// addDirectory adds a directory to a round, with its small files: in its announcement if the peer can take them so,
-// and else behind it. It returns how many entries these are.
+// addDirectory adds a directory and its small files to the round. The files that fit are bundled in the directory's
+// announcement. The others are announced one by one, or put at the head of the queue. It returns how many entries count
+// against maxRound.
 func (r *announceRound) addDirectory(dir string) int {
 	s, p := r.s, r.p
 	files := s.tree.Bundle(dir)
@@ -113,7 +121,7 @@ func (r *announceRound) addDirectory(dir string) int {
 		_, queued := p.queued[path]
 		f := files[i]
 		switch data, available := r.contentOf(path, &f); {
-		case queued: // it has changed since, or has come later
+		case queued: // the file has its own place in the queue, because it changed or arrived later
 		case a == nil || !a.Entry.IsDir() || !available || len(a.Files) == merkle.MaxBundle || int(f.Size)+bundledCost > room:
 			alone = append(alone, path)
 		default:
@@ -148,7 +156,8 @@ func (a *outbox) queueFirst(paths []string) {
 	a.out = slices.Insert(a.out, 0, items...)
 }
 
-// countBundle notes that the files of an announcement are in flight. The progress counts them under the given path.
+// countBundle counts the bundled files of a as unacknowledged, and in the progress under the path counted. It removes
+// their contents from a if the peer probably has them.
 func (r *announceRound) countBundle(a *syncproto.Announcement, counted string) {
 	u := r.p.unacked[a.Seq]
 	u.files, u.inlineBytes, u.counted = a.Files, int(a.Files.Bytes())+len(a.Files)*bundledCost, counted
@@ -173,8 +182,8 @@ func (r *announceRound) bundleRoom(dir string) int {
 	return min(syncproto.MaxBundleBytes, r.room, 2*r.budget)
 }
 
-// contentOf returns the bytes of a file, or none if these are still to be read. ok is false if the file must be
-// announced by itself, if at all.
+// contentOf returns the cached content of a file for a bundle, or nil if it is still to be read. ok is false if the
+// file cannot be bundled.
 func (r *announceRound) contentOf(path string, f *merkle.BundledFile) (data []byte, ok bool) {
 	if _, announced := r.p.theirs[path]; announced || r.s.work.Withholds(path, nil) || !r.s.folder.Rules.MaySend(path) {
 		return nil, false
@@ -183,7 +192,7 @@ func (r *announceRound) contentOf(path string, f *merkle.BundledFile) (data []by
 	return data, int64(len(data)) == f.Size || r.s.catalog.CurrentDisk(path).Kind == merkle.File
 }
 
-// pendingBundledFiles returns the files that go, or went, with the announcement of a directory and are not acknowledged.
+// pendingBundledFiles returns the paths of the files in bundles that are queued for p, or not acknowledged by it.
 func (s *Manager) pendingBundledFiles(p *Peer) (paths []string) {
 	for dir := range p.withFiles {
 		paths = append(paths, s.tree.Bundle(dir).Paths(dir)...)

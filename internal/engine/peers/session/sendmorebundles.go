@@ -4,6 +4,8 @@ import (
 	"resonate/merkle"
 )
 
+// This file sends a new directory that is too large for one bundle (sendbundle.go).
+//
 // The files of a new directory that do not fit its first bundle are queued one by one, so that they keep their place
 // among later changes. When a run of them is at the head of the queue, the directory is announced again, with the run
 // as a further bundle.
@@ -33,7 +35,7 @@ func (r *announceRound) addFurther() int {
 	}
 	dir, _ := merkle.SplitPath(p.out[0].path)
 	files, contents := r.furtherBundle(dir)
-	if len(files) < minFurther || p.IsQueued(dir) || !r.s.tree.Get(dir).IsDir() { // a queued version must not overtake
+	if len(files) < minFurther || p.IsQueued(dir) || !r.s.tree.Get(dir).IsDir() { // a queued version of dir must not be sent early
 		return 0
 	}
 	a := r.addVersion(dir, false) // counting what is below it would hash the whole directory again
@@ -48,7 +50,8 @@ func (r *announceRound) addFurther() int {
 	return len(files)
 }
 
-// run returns as many files from the head of the queue as can be a further bundle of dir, and their contents.
+// furtherBundle returns as many files from the head of the queue as fit a further bundle of dir, and their contents. It
+// leaves them in the queue.
 func (r *announceRound) furtherBundle(dir string) (files merkle.Bundle, contents [][]byte) {
 	room, bundler := r.bundleRoom(dir), r.s.tree.Bundler()
 	for _, item := range r.p.out[:min(len(r.p.out), merkle.MaxBundle)] {

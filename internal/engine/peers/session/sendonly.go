@@ -8,6 +8,8 @@ import (
 	"resonate/syncproto"
 )
 
+// This file has both sides of a session with a send-only node.
+//
 // A send-only node takes nothing that peers publish, neither onto its disk nor into its tree. So it never passes on a
 // version that it does not have. It states its mode in its hello, and peers then announce nothing to it. It finds the
 // differences by comparing trees, and reports them to its user.
@@ -18,21 +20,22 @@ import (
 
 // oneWay is the state of a session in which one side is send-only.
 type oneWay struct {
-	contentOf rootPair // from the peer's last Root
+	contentOf rootPair // the hashes in the peer's last Root
 
-	// Of a peer that only sends.
-	lacking       map[string]bool // paths that it was asked for, and has not announced yet
+	// These are used if the peer is send-only.
+	lacking       map[string]bool // paths that the peer was asked for, and has not announced yet
 	askedSubtrees bool            // it was asked for whole directories: the trees must be compared again
 	caughtUp      merkle.Hash     // its last root that this node has caught up with
 
-	// Where this node only sends.
-	finding, untaken untaken // of the diff under way, and of the last one that has ended
+	// These are used if this node is send-only.
+	finding, untaken untaken // the results of the running comparison, and of the last finished one
 
 	unanswered *syncproto.AskLevels // see answerLevels
 }
 
-// answerLevels answers the peer's question for levels of the tree, if there is one. A send-only node that is joining
-// waits until it has sorted its files. If it left them out, the peer would conclude that it has caught up.
+// answerLevels answers the peer's pending request for levels of the tree, if there is one. A send-only node that is
+// joining waits until it knows which of its files it may show (Work.Sorting). If it left them out, the peer would
+// conclude that it has caught up.
 func (s *Manager) answerLevels(p *Peer) {
 	if m := p.unanswered; m != nil && !(s.o.SendOnly && s.work.Sorting()) {
 		p.unanswered = nil
@@ -41,7 +44,7 @@ func (s *Manager) answerLevels(p *Peer) {
 	}
 }
 
-// noRoot is the root of no tree. The zero hash is that of an empty one.
+// noRoot is a hash that matches no tree. The zero hash cannot serve for that, because it is the root of an empty tree.
 var noRoot = merkle.Hash{1}
 
 // A rootPair is the two hashes of a tree.
@@ -59,7 +62,7 @@ const maxListed = 1000
 
 // untaken lists paths at which a peer has another version, which this node does not apply.
 type untaken struct {
-	paths []string // the first of them
+	paths []string // at most maxListed of the paths
 	count int
 }
 
@@ -122,7 +125,8 @@ func (p *Peer) Untaken() (paths []string, more int) {
 	return p.untaken.paths, p.untaken.count - len(p.untaken.paths)
 }
 
-// CompareNow reports whether this node's tree was compared with the peer's last root. If not, it starts that.
+// CompareNow reports whether this node's tree has been compared with the peer's last root. If not, it starts the
+// comparison.
 func (s *Manager) CompareNow(p *Peer) bool {
 	if p.Root == s.tree.Root().State {
 		p.untaken = untaken{}
@@ -146,12 +150,13 @@ func (p *Peer) toAsk(found syncproto.Found) []string {
 	return ask
 }
 
-// catchUp checks whether this node has all that a send-only peer has, and notes it if so.
+// catchUp checks whether this node has applied all that a send-only peer has. If so, it does what equal roots do for
+// another peer: see noteCaughtUp.
 func (s *Manager) catchUp(p *Peer) {
 	switch {
 	case !p.SendOnly || s.work.Changing():
 		return
-	case p.caughtUp == p.Root && s.Compares(p): // its deletions count as seen once the index has them, which is later
+	case p.caughtUp == p.Root && s.Compares(p): // the peer's deletions count as seen only after a later commit
 		s.AdvanceHorizon()
 		return
 	case p.caughtUp == p.Root || p.diff != nil || p.diffed.theirs != p.Root || p.askedSubtrees || len(p.lacking) > 0:

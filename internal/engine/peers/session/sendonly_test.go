@@ -9,7 +9,7 @@ import (
 	"resonate/merkle"
 )
 
-// TestUnappliedPathOfSeveralPeersIsListedOnce has two peers tell of the same file, and of more than is listed.
+// Two peers have another version of the same file, and one of them has more differences than are listed.
 func TestUnappliedPathOfSeveralPeersIsListedOnce(t *testing.T) {
 	s := &Manager{tree: new(merkle.Tree)}
 	s.peers = make(map[merkle.NodeID]*Peer)

@@ -54,21 +54,21 @@ import (
 
 // A Host is what a Manager needs of its replica to run a session. The loop calls all methods except ServeStream.
 type Host interface {
-	// Paused returns an error that is ErrPaused while the node accepts no sessions, and otherwise nil.
+	// Paused returns an error that matches ErrPaused while the node accepts no sessions, and otherwise nil.
 	Paused() error
-	// CheckRoom returns an error if the folder cannot have p as a further writer.
+	// CheckRoom returns an error if admitting p would give the folder too many writers.
 	CheckRoom(p *Peer) error
-	// MemberArrival returns the arrival of a member that is admitted now.
+	// MemberArrival returns the join point for a member that is admitted now.
 	MemberArrival() members.JoinPoint
 	// Joining is called before a session with a member or a guest begins. An error refuses it.
 	Joining(p *Peer, h *syncproto.Hello) error
 	// Joined is called when a session begins. old is the session with the same node that it replaces, or nil.
 	Joined(p, old *Peer, h *syncproto.Hello)
-	// Returned is called when a peer that had not answered for long sends a message.
+	// Returned is called when a peer sends a message after it has owed an answer for SilentTime or longer.
 	Returned()
 	// Disconnected is called when a node has no session any more.
 	Disconnected(p *Peer)
-	// Closed is called when a session has ended, also one that was replaced.
+	// Closed is called when any session has ended, including one that a newer session has replaced.
 	Closed(p *Peer)
 	// Handle handles a message that the Manager does not handle itself. An error is a protocol violation.
 	Handle(p *Peer, m syncproto.Message) error
@@ -78,7 +78,8 @@ type Host interface {
 	MarkerWritten(err error)
 }
 
-// Work is the replica's work in progress, as a Manager needs to know it. The loop calls all methods.
+// Work lets a Manager ask about the replica's work in progress, and report what the peers have. The loop calls all
+// methods.
 type Work interface {
 	// Changing reports whether the tree or the disk is about to change without further input.
 	Changing() bool
@@ -88,12 +89,14 @@ type Work interface {
 	Reading() bool
 	// Unpublished counts the local changes that are not in the tree yet.
 	Unpublished() progress.Count
-	// Unannounced yields a notice for each change that p is about to be announced, once it is read, published or
-	// applied here. Its Change is zero if it is not published yet.
+	// Unannounced yields a notice for each change that will be announced to p once this node has read, published or
+	// applied it. A notice's Change is zero if the change is not published yet.
 	Unannounced(p *Peer) iter.Seq[syncproto.Notice]
-	// BurstPause returns how long to wait for more after a number of changes, before the root is sent. It may be 0.
+	// BurstPause returns how long the tree must be quiet after the given number of changes, before the root is sent. It
+	// may be 0.
 	BurstPause(changes int) time.Duration
-	// Withholds reports whether the version e of path must not be announced yet. With nil, any version counts.
+	// Withholds reports whether the version e of path must not be announced yet. If e is nil, it reports whether any
+	// version of path is withheld.
 	Withholds(path string, e *merkle.Entry) bool
 	// Sorting reports whether this node is joining, and does not know yet which of its files it may show.
 	Sorting() bool
@@ -101,11 +104,11 @@ type Work interface {
 	Hides(path string) bool
 	// IsCopy reports whether another directory has the small file e under the same name.
 	IsCopy(path string, e *merkle.Entry) bool
-	// DatabaseDigest returns the field Database of the announcement of e.
+	// DatabaseDigest returns the value of syncproto.Announcement.Database for the version e of path.
 	DatabaseDigest(path string, e *merkle.Entry) merkle.Hash
 	// Receiving reports whether a version that p has announced is not applied yet.
 	Receiving(p *Peer) bool
-	// Applying reports whether such a version is being fetched or flushed.
+	// Applying reports whether a version that p has announced is being fetched or flushed.
 	Applying(p *Peer) bool
 	// NotesAwaitChanges reports whether the note of a move waits for local changes, which may wait for a barrier.
 	NotesAwaitChanges() bool
@@ -126,7 +129,7 @@ type Work interface {
 	RootsEqual()
 	// CaughtUp is called when this node has everything that some peer has.
 	CaughtUp()
-	// DropSeen drops what is kept of earlier versions at or below a horizon.
+	// DropSeen drops the data that the replica keeps about earlier versions at or below horizon.
 	DropSeen(horizon merkle.Vector)
 }
 
@@ -137,7 +140,7 @@ var ErrPaused = errors.New("paused")
 // memory. An error ends the session.
 type Deliver func(ctx context.Context, p *Peer, m syncproto.Message) error
 
-// Options are the surroundings and the settings of a Manager.
+// Options has the dependencies and the settings of a Manager.
 type Options struct {
 	Context  context.Context // ends with the replica
 	Folder   *folder.Folder
@@ -153,14 +156,14 @@ type Options struct {
 	// Supplies reports whether this node can serve e, the synced version of a file. If it is nil, it can serve all.
 	Supplies func(path string, e *merkle.Entry) bool
 
-	Waiting *postponed.Store // the versions that are announced in place of the synced ones
+	Waiting *postponed.Store // versions that wait for an open file; announced instead of the synced ones
 
-	Notes, DueNotes *reconcile.MoveNotes // of moves: those in the tree, and those that are still to be followed
+	Notes, DueNotes *reconcile.MoveNotes // the move notes in the tree, and those still to be followed
 
 	OldLists     *transfer.OldLists                          // the block lists of replaced versions
 	StoredBlocks func(path string) (merkle.BlockList, error) // reads a block list from the index
 
-	Metered func(Link) bool // see the replica's option
+	Metered func(Link) bool // reports whether a link is metered; may be nil
 
 	// These are the replica's options.
 	SendOnly, ReceiveOnly, Witness, Lazy, Guest bool
@@ -179,7 +182,7 @@ type Manager struct {
 	o       Options
 	folder  *folder.Folder
 	catalog *catalog.Catalog
-	tree    *merkle.Tree // the catalog's
+	tree    *merkle.Tree // the catalog's tree
 	loop    *loop.Loop
 	host    Host
 	work    Work
@@ -192,23 +195,23 @@ type Manager struct {
 	members   map[merkle.NodeID]merkle.Vector // what each member is known to have seen
 	lazy      map[merkle.NodeID]bool          // the members that fetch files on demand
 	met       map[merkle.NodeID]bool          // the nodes that have had a session in this run
-	lastEqual map[merkle.NodeID]merkle.Hash   // the last root that each of them has had in common with this node
-	adopting  map[*Peer]reconcile.FolderID    // the peers with which a folder ID is being synced; always the same one
-	changes   int                             // of the tree, since the root was last sent
-	mounted   bool                            // see WantNotices
+	lastEqual map[merkle.NodeID]merkle.Hash   // for each node, the last root that it had in common with this one
+	adopting  map[*Peer]reconcile.FolderID    // the folder ID proposed in each running handshake; all are equal
+	changes   int                             // changes of the tree since it was last quiet enough to send a root
+	mounted   bool                            // this node has a mount: see WantNotices
 	sites     siteState
 	guests    guests
 	membership
 
-	audience   *syncproto.Audience // this node's; nil: it has never had many peers
-	hub        merkle.NodeID       // zero: none
-	serial     uint64              // of the last root that was sent with a hub
-	serialRoot merkle.Hash         // that root
+	audience   *syncproto.Audience // this node's audience; nil: it has never had more than smallMesh peers
+	hub        merkle.NodeID       // this node's hub, which may be itself; zero: it has none
+	serial     uint64              // counts the different roots that were sent while this node had a hub
+	serialRoot merkle.Hash         // the last of those roots
 
 	unread    atomic.Bool  // this node is new, and has yet to read its folder
 	receives  atomic.Bool  // see HasReceiver
-	sentBytes atomic.Int64 // of blocks; any goroutine adds to it
-	past      traffic      // of sessions that have ended
+	sentBytes atomic.Int64 // bytes written to the block streams that peers opened
+	past      traffic      // the traffic of the sessions that have ended
 
 	expiresLater merkle.Component // see ExpireLater
 }
@@ -231,7 +234,8 @@ func New(o Options) *Manager {
 // Peers returns the open sessions with members. The map stays up to date, and the caller must not change it.
 func (s *Manager) Peers() map[merkle.NodeID]*Peer { return s.peers }
 
-// HasMet reports whether a node has had a session in this run. Others are reached only through third nodes, or are off.
+// HasMet reports whether a node has had a session with this one in this run. A node that has not is either off, or
+// reachable only through other nodes.
 func (s *Manager) HasMet(id merkle.NodeID) bool { return s.met[id] }
 
 // SeenByMembers returns what each other member is known to have seen. The map stays up to date. The caller fills it
@@ -241,7 +245,8 @@ func (s *Manager) SeenByMembers() map[merkle.NodeID]merkle.Vector { return s.mem
 // LazyMembers returns which members fetch files on demand. The map stays up to date, and the caller must not change it.
 func (s *Manager) LazyMembers() map[merkle.NodeID]bool { return s.lazy }
 
-// NoteChange notes that the entry of path has changed in the tree.
+// NoteChange records that the entry of path has changed in the tree. It delays the next root, and drops the cached
+// content of path.
 func (s *Manager) NoteChange(path string) {
 	s.LastChange = time.Now()
 	s.changes++

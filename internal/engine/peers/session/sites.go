@@ -11,33 +11,38 @@ import (
 	"resonate/syncproto"
 )
 
-// With sites, a change crosses the line between two sites only once. All sessions stay open, for locks, for members,
-// and for requests. But changes go from site to site through one node of each, its speaker. A node announces a change
-// late to the other nodes of a remote site, or not at all: their roots mostly show by then that their speaker has
-// brought it.
+// This file makes a change cross the line between two sites only once.
+//
+// All sessions stay open, for locks, for members, and for requests. But changes go from site to site through one node
+// of each, its gateway. Two nodes of different sites are indirect peers unless both are gateways. Announcements to an
+// indirect peer are held back (forward.go), and usually dropped, because its root soon shows that its gateway has
+// delivered the change.
+//
+// Each node sends its peers its rank, which says how well it is connected with other sites, and decides by itself
+// whether it is the gateway (shouldBeGateway).
 //
 // Urgent changes are announced at once, and fetched from any peer that has them. A change is urgent if a lock holder
-// waits for it, or if a majority must have it. So the choice of speakers affects only the traffic on the line. Two
-// speakers in one site cost a second crossing, and none costs a delay.
+// waits for it, or if a majority must have it. So the choice of gateways affects only the traffic on the line. Two
+// gateways in one site cost a second crossing, and a site without one gets its changes late.
 
 // The timing of sites.
 const (
-	electionDelay = 2 * time.Second // after the start: by then the node has met its site
-	takeoverDelay = 5 * time.Second // how long a node must be better connected than the speaker
+	electionDelay = 2 * time.Second // the wait after the start, or for a better candidate
+	takeoverDelay = 5 * time.Second // how long a node must be better connected than the gateway to replace it
 
 	// A node announces to an indirect peer after announceAfter, and a millisecond later for each path.
 	announceAfter = 3 * time.Second
 	// A node asks an indirect peer for the difference when nothing has changed for askAfter.
 	askAfter = 10 * time.Second
 
-	nearSite = 8 // milliseconds: no site is nearer than another below this
+	nearSite = 8 // the unit of distance in milliseconds; all shorter round trips count as equal
 )
 
 // siteState is this node's role in its site. It is unused if this node has no site.
 type siteState struct {
-	rank           syncproto.Site // as last sent to the peers
-	candidateSince time.Time      // since when this node would be the one to speak
-	elected        time.Time      // when ElectGateway last chose the speaker
+	rank           syncproto.Site // this node's rank, as last sent to the peers
+	candidateSince time.Time      // when this node became a candidate for gateway; zero: it is none
+	elected        time.Time      // when ElectGateway last computed the rank
 }
 
 // A route says how changes travel between this node and a peer.
@@ -45,21 +50,22 @@ type route struct {
 	Site      string
 	Rank      syncproto.Site
 	Indirect  bool      // changes go to it, and come from it, through other nodes
-	flushing  bool      // though indirect, it gets announcements now
+	flushing  bool      // announcements are sent now, although they could be held back
 	heldSince time.Time // since when announcements are held back; zero: none are
 }
 
-// outranks reports whether node a is a better speaker for a site than b.
+// outranks reports whether node a with rank s is a better gateway than node b with rank t. The larger ID breaks a tie.
 func outranks(a merkle.NodeID, s syncproto.Site, b merkle.NodeID, t syncproto.Site) bool {
 	return cmp.Or(compareRanks(s, t), compareIDs(a, b)) > 0
 }
 
-// better compares two nodes of a site by how well they are connected with the others.
+// compareRanks returns a positive number if s is better connected with other sites than t, a negative one if it is
+// worse, and otherwise 0.
 func compareRanks(s, t syncproto.Site) int {
 	return cmp.Or(cmp.Compare(s.Sites, t.Sites), cmp.Compare(s.Nodes, t.Nodes), cmp.Compare(t.Away, s.Away))
 }
 
-// ElectGateway decides whether this node is the speaker of its site, and with which peers it exchanges changes
+// ElectGateway decides whether this node is the gateway of its site, and with which peers it exchanges changes
 // directly.
 func (s *Manager) ElectGateway(now time.Time) {
 	if s.o.Site == "" {
@@ -115,18 +121,18 @@ func (s *Manager) rankNow() syncproto.Site {
 	away := func(rtt time.Duration) uint32 { return uint32(bits.Len64(uint64(rtt.Milliseconds() / nearSite))) }
 	mean := sum / time.Duration(len(nearest))
 	own.Away = s.sites.rank.Away
-	if own.Away < away(mean*4/5) || own.Away > away(mean*5/4) { // a round trip is never quite as long as the last
+	if own.Away < away(mean*4/5) || own.Away > away(mean*5/4) { // ignore the jitter of round trips
 		own.Away = away(mean)
 	}
 	return own
 }
 
-// speaks reports whether this node, with the given rank, is the speaker of its site. A speaker goes on until a better
-// node speaks.
+// shouldBeGateway reports whether this node, with the rank own, is to be the gateway of its site. A gateway keeps its
+// role until a node that outranks it has become a gateway too.
 func (s *Manager) shouldBeGateway(own syncproto.Site, now time.Time) bool {
-	var outranked bool             // another node of the site is a better speaker
-	var hasGateway, overruled bool // another node speaks; and it is a better speaker
-	best := own.Relays             // this node is better connected than every speaker
+	var outranked bool             // another node of the site outranks this one
+	var hasGateway, overruled bool // another node is a gateway; such a node outranks this one
+	best := own.Relays             // this node is better connected than every gateway
 	for _, p := range s.peers {
 		if p.Site != s.o.Site || !p.Rank.Relays {
 			continue
@@ -143,7 +149,7 @@ func (s *Manager) shouldBeGateway(own syncproto.Site, now time.Time) bool {
 		return !overruled
 	case !hasGateway && !outranked:
 		return s.isCandidateFor(0, now)
-	case !hasGateway: // another is about to
+	case !hasGateway: // a better node is about to become the gateway
 		return s.isCandidateFor(electionDelay, now)
 	case best && !outranked:
 		return s.isCandidateFor(takeoverDelay, now)
@@ -152,7 +158,8 @@ func (s *Manager) shouldBeGateway(own syncproto.Site, now time.Time) bool {
 	return false
 }
 
-// isCandidateFor reports whether this node has been the one to speak for so long.
+// isCandidateFor reports whether this node has been a candidate for gateway for d, and has run for electionDelay. The
+// first call starts the timer.
 func (s *Manager) isCandidateFor(d time.Duration, now time.Time) bool {
 	if s.sites.candidateSince.IsZero() {
 		s.sites.candidateSince = now

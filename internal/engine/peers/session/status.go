@@ -36,7 +36,7 @@ func (a *outbox) Announced() uint64 { return a.seq }
 // LastAck returns when the peer last acknowledged something.
 func (a *outbox) LastAck() time.Time { return a.lastAck }
 
-// AllUnacked reports whether all that the peer has not acknowledged are single paths, and match is true of each.
+// AllUnacked reports whether the peer has no unacknowledged operation, and match is true for each unacknowledged path.
 func (a *outbox) AllUnacked(match func(path string) bool) bool {
 	for _, u := range a.unacked {
 		if u.op != nil || !match(u.path) {
@@ -106,8 +106,8 @@ func (s *Manager) ToSend(p *Peer) (send control.Work) {
 	return send
 }
 
-// countOf returns what a queued item counts in the progress. It asks the tree only once: a long queue is counted often,
-// and the loop must not stall for that.
+// countOf returns the files and bytes that a queued item counts in the progress. It caches the result in the item,
+// because a long queue is counted often, and lookups in the tree would stall the loop.
 func (s *Manager) countOf(o *outgoing) progress.Count {
 	if !o.sized {
 		o.size, o.sized = progress.Of(s.tree.Get(o.path)), true

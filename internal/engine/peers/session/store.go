@@ -8,15 +8,17 @@ import (
 	"resonate/syncproto"
 )
 
-// An encrypted store is a member that runs no daemon. Package internal/node/storesync shows what it holds in short
-// sessions, as a send-only peer, and takes a copy of the tree to write into it.
+// This file has what sessions need for an encrypted store, which is a member that runs no daemon. Package
+// internal/node/storesync presents the store's contents as a send-only peer, in short sessions. To write to the store,
+// it takes a copy of the tree with Export.
 
-// CaughtUp reports whether this node has all that a send-only peer has, and says so in its root.
+// CaughtUp reports whether this node has all that the send-only peer p has, and the vector in its next Root will say
+// so.
 func (s *Manager) CaughtUp(p *Peer) bool {
 	return (p.WasEqual || p.caughtUp == p.Root) && s.catalog.SeenDurably().Covers(p.Seen)
 }
 
-// MayHave returns false if p is the store, and lacks a content. Only call it while the session begins.
+// MayHave returns false only if p is the store, and lacks the content. Call it only while the session begins.
 func (p *Peer) MayHave(content merkle.Hash) bool {
 	store, ok := p.Link.(interface{ Has(merkle.Hash) bool })
 	return !ok || store.Has(content)
