@@ -1,8 +1,12 @@
 // Package fetcher gets the contents that incoming versions need, each into a verified temporary file.
 //
 // A Table has a row for each wanted content, with a Want for each version that needs it. A content of several blocks is
-// downloaded once: the other wants wait, and then find it on this disk. So a rename during a download is only a second
-// want in the same row.
+// downloaded once: the other wants wait, and then find it on this disk. So a rename during a download only adds a
+// second want to the same row.
+//
+// The replica adds a Want in the state Idle. Choose picks a source, and Start makes the want Fetching. If no source has
+// the content, Search makes it Searching. Both end with a Result, and collecting that makes the want Idle again. A want
+// may be removed in any state. If work is still running for it, the outcome is Released.
 //
 //   - Where a content comes from, in order: sources.go.
 //   - Which peers are asked: peers.go.
@@ -10,7 +14,7 @@
 //   - If no source has the content: search.go.
 //   - Files that a peer offers before it knows their hashes: prefetch.go.
 //
-// The table belongs to a replica's loop, and never calls the replica. That decides when a content is fetched or
+// The table belongs to a replica's loop, and never calls the replica. The replica decides when a content is fetched or
 // searched for, and collects the results in each turn. Package transfer moves the bytes.
 package fetcher
 
@@ -35,16 +39,16 @@ import (
 	"resonate/syncproto"
 )
 
-// Config holds the surroundings of a Table.
+// Config has the dependencies of a Table.
 type Config struct {
 	Folder   *folder.Folder
 	Catalog  *catalog.Catalog
 	Loop     *loop.Loop
 	Temps    *tempfiles.Manager
 	Receiver *transfer.Receiver
-	Room     *diskspace.Reservations // that of Receiver
+	Room     *diskspace.Reservations // the disk space reservations that Receiver uses
 
-	// The contents on this disk.
+	// These are the places on this disk where a content may already be.
 	Contents   *contents.Index
 	Unstorable *unstorable.Store
 	Waiting    *postponed.Store
@@ -61,28 +65,28 @@ type Table struct {
 	c          Config
 	rows       map[merkle.Hash]row
 	prefetches []*Prefetch
-	ended      []func() Result // each finishes a piece of work that has ended
+	ended      []func() Result // one for each fetch or search that has ended; Results runs them
 	canceling  int             // downloads of removed wants that have not ended yet
-	lastDirect time.Time       // when a direct peer last brought a version
-	nextWalk   time.Time       // the earliest time to look for the contents in the folder again
+	lastDirect time.Time       // when a version from a direct peer was last handled
+	nextWalk   time.Time       // when inFolder may walk the tree again
 }
 
 // A row is the state of one content.
 type row struct {
 	wants    []*Want
-	download *Want  // it gets the content block by block, or has got it and is not in place yet; nil: none does
+	download *Want  // the want that downloads the blocks, or has them and is not applied yet; nil: none
 	inFolder string // a file that had the content at the last walk; "": none
 }
 
 // New returns an empty table.
 func New(c Config) *Table { return &Table{c: c, rows: make(map[merkle.Hash]row)} }
 
-// A Want is the need of one version for its content. It must not be copied after Add.
+// A Want is one version's request for its content. It must not be copied after Add.
 type Want struct {
-	// What was announced with the version.
+	// These come from the announcement of the version.
 	Data       []byte           // the content of a small file
-	Blocks     merkle.BlockList // nil: to be asked for
-	Count      uint64           // of blocks; 0: unknown
+	Blocks     merkle.BlockList // nil: the list must be requested
+	Count      uint64           // the number of blocks; 0: unknown
 	Difference *syncproto.Difference
 
 	// Local is a file in the folder or the history that has the content; "": none is known.
@@ -91,14 +95,14 @@ type Want struct {
 	path    string
 	entry   *merkle.Entry
 	job     *transfer.Job
-	full    *diskspace.FullError // why the last fetch has failed, if it did not fit
+	full    *diskspace.FullError // set if the last fetch failed for lack of disk space
 	lacking []merkle.NodeID      // the peers that have searched for the content in vain
 
 	// Failed fetches: all, those since a new supplier announced the version, and those since a peer connected.
 	failures, failuresSinceSupplier, failuresSinceJoin int32
 
 	state        State
-	listed       bool // between Add and Remove
+	listed       bool // the want is in the table: Add was called, and Remove was not
 	awaitedRelay bool
 	urgent       bool
 }
@@ -119,7 +123,7 @@ func (w *Want) State() State { return w.state }
 // Job returns the running job, or the last one if that has not brought the whole content. It may be nil.
 func (w *Want) Job() *transfer.Job { return w.job }
 
-// Refused returns the bytes for which the last fetch has found no room, or 0.
+// Refused returns how many bytes the last fetch needed if it failed for lack of disk space, and otherwise 0.
 func (w *Want) Refused() int64 {
 	if w.full == nil {
 		return 0
@@ -127,10 +131,10 @@ func (w *Want) Refused() int64 {
 	return w.full.Need.Bytes
 }
 
-// hasRow reports whether an entry has a content that can be shared.
+// hasRow reports whether the wants for e are kept in a row. Only files that are not empty have a content to share.
 func hasRow(e *merkle.Entry) bool { return e.Kind == merkle.File && e.Size > 0 }
 
-// Add enters w as the want of the version e of a path. Nothing is fetched before Start.
+// Add registers w as the want for the version e of path. Nothing is fetched before Start.
 func (t *Table) Add(w *Want, path string, e *merkle.Entry) {
 	w.path, w.entry, w.listed = path, e, true
 	if hasRow(e) {
@@ -140,8 +144,8 @@ func (t *Table) Add(w *Want, path string, e *merkle.Entry) {
 	}
 }
 
-// Remove ends a want, and cancels its download. The next fetch of that content waits for the blocks that are on the
-// line, and then goes on with all that have come.
+// Remove unregisters a want, and cancels its download if that goes block by block. The next fetch of the same content
+// waits until the requested blocks have arrived, and then resumes the partial download.
 func (t *Table) Remove(w *Want) {
 	if !w.listed {
 		return
@@ -172,7 +176,8 @@ func (t *Table) store(content merkle.Hash, r row) {
 	}
 }
 
-// IsBusy reports whether the prefetch or download is still running for which a content got a BusyError with path.
+// IsBusy reports whether a want that got a BusyError for path must still wait for a prefetch, or for a canceled
+// download of content.
 func (t *Table) IsBusy(path string, content merkle.Hash) bool {
 	other := t.rows[content].download
 	return t.PrefetchAt(path) != nil || other != nil && other.path == path && !other.listed

@@ -18,7 +18,7 @@ import (
 	"resonate/merkle"
 )
 
-// A testTable is a table whose peers take jobs, and never work on them.
+// A testTable is a Table whose peers accept jobs, and never work on them.
 type testTable struct {
 	*fixture.Fixture
 	*Table

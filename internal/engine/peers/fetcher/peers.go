@@ -10,15 +10,20 @@ import (
 	"resonate/merkle"
 )
 
+// This file decides which peers are asked for a content, and when a fetch waits for a nearer peer. The package comment
+// in fetcher.go has the whole mechanism.
+
 // AnnouncerTries is how often the peers that announced a content are asked before others are asked too.
 const AnnouncerTries = 3
 
+// isConnected reports whether p is the current session with its node.
 func (t *Table) isConnected(p *session.Peer) bool { return t.c.Peers[p.ID] == p }
 
 func isDirect(p *session.Peer) bool { return !p.Indirect }
 
-// peersFor returns the suppliers of a version. Without any, it returns its other announcers, which may have got the
-// content since. If those have failed too often, it returns any one peer, a different one at each try.
+// peersFor returns the peers to fetch from: the connected suppliers of the version, or else its other announcers, which
+// may have got the content since. If there are none, or they have failed too often, it returns one of all connected
+// peers, a different one at each try.
 func (t *Table) peersFor(w *Want, req Request, try int) []*session.Peer {
 	peers := t.Rank(req.Suppliers)
 	if len(peers) == 0 {
@@ -70,7 +75,7 @@ func trueLast(a, b bool) int {
 	return -1
 }
 
-// SupplierAdded makes the suppliers be asked first again, since there is a new one.
+// SupplierAdded records that there is a new supplier, so that the suppliers are asked first again.
 func (w *Want) SupplierAdded() { w.failuresSinceSupplier = 0 }
 
 // UseSuppliers lets a running download use the suppliers that have announced the version since it began.
@@ -82,7 +87,8 @@ func (t *Table) UseSuppliers(w *Want, suppliers []*session.Peer) {
 	}
 }
 
-// PeerJoined is called when a peer has connected, which may have got the content while it was away.
+// PeerJoined records that a peer has connected. The peer may have got the content while it was away, so its last search
+// result is dropped, and the retry delay starts again from its minimum.
 func (w *Want) PeerJoined(id merkle.NodeID) {
 	w.failuresSinceJoin = 0
 	w.forgetAnswer(id)
@@ -91,17 +97,17 @@ func (w *Want) PeerJoined(id merkle.NodeID) {
 // AskedAll reports whether so many fetches have failed that each connected peer has had its turn.
 func (t *Table) AskedAll(w *Want) bool { return int(w.failuresSinceJoin) > len(t.c.Peers) }
 
-// With sites, a node prefers to fetch from a peer that it exchanges changes with directly (see package session). It
-// fetches from an indirect peer when nearer peers have brought nothing for fetchAfter, plus the time that the file
-// takes at slowLine bytes a second. However much else arrives, no file waits longer than maxRelayWait, unless it takes
-// that long itself.
+// With sites, a node prefers to fetch from a direct peer (see package session), so that a content crosses the line
+// between two sites only once. It fetches from an indirect peer when direct peers have delivered nothing for
+// fetchAfter, plus the time that the file takes at slowLine bytes per second. Even if they keep delivering other files,
+// the wait ends after maxRelayWait, or after that first limit if it is longer.
 const (
 	fetchAfter   = time.Second
 	slowLine     = 128 << 10
 	maxRelayWait = 30 * time.Minute
 )
 
-// awaitsRelay reports whether a fetch waits for a nearer peer than those that it would ask.
+// awaitsRelay reports whether a fetch should wait for a direct peer, because all of peers are indirect.
 func (t *Table) awaitsRelay(w *Want, req Request, peers []*session.Peer, now time.Time) bool {
 	if w.urgent || req.AnyPeer || len(req.Announcers) == 0 || slices.ContainsFunc(peers, isDirect) {
 		return false
@@ -111,7 +117,8 @@ func (t *Table) awaitsRelay(w *Want, req Request, peers []*session.Peer, now tim
 	return min(waited, now.Sub(t.lastDirect)) < limit && waited < max(limit, maxRelayWait)
 }
 
-// Arrived is called with the announcers of a version that has been handled. Others wait while direct peers deliver.
+// Arrived records that a version from announcers has been handled. If one of them is a direct peer, the fetches that
+// wait for a direct peer go on waiting.
 func (t *Table) Arrived(announcers []*session.Peer) {
 	if slices.ContainsFunc(announcers, isDirect) {
 		t.lastDirect = time.Now()
@@ -121,7 +128,7 @@ func (t *Table) Arrived(announcers []*session.Peer) {
 // AwaitsRelay reports whether w has waited for a nearer peer, and its fetch has not begun since.
 func (w *Want) AwaitsRelay() bool { return w.awaitedRelay }
 
-// Prioritize records that a caller waits for the content, so that any peer will do.
+// Prioritize records that a caller waits for the content, so that the fetch does not wait for a nearer peer.
 func (w *Want) Prioritize() { w.urgent = true }
 
 // Urgent reports whether Prioritize was called.

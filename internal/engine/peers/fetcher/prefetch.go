@@ -11,9 +11,12 @@ import (
 	"resonate/syncproto"
 )
 
-// A node prefetches what a peer offers: block by block, from that peer alone, into a partial download. When the file is
-// announced, the prefetch ends and the fetch goes on in the same temporary file. The node trusts an offer for nothing
-// else. It checks each block by its hash. If the file is never announced, the partial download expires like any other.
+// This file downloads a large file while its writer is still hashing it, and so cannot announce it yet.
+//
+// The peer offers the blocks that it has hashed so far. This node fetches them from that peer alone, into a partial
+// download. When the file is announced, the prefetch ends, and the fetch continues in the same temporary file. An offer
+// changes nothing in the tree or the folder, and each block is verified by its hash. If the file is never announced,
+// the partial download expires like any other.
 
 // A Prefetch is the download of an offered file. Each peer has at most one that is not ending.
 type Prefetch struct {
@@ -21,7 +24,7 @@ type Prefetch struct {
 	Since time.Time
 
 	from   *session.Peer
-	ending bool // it asks for no more blocks
+	ending bool // stop was called, so no more blocks are requested
 }
 
 // Prefetches returns the running prefetches. The caller must not change the list.
@@ -39,12 +42,13 @@ func (t *Table) PrefetchAt(path string) *Prefetch {
 	return t.findPrefetch(func(j *Prefetch) bool { return j.Path == path })
 }
 
+// prefetchFrom returns the prefetch from p that is not ending, or nil.
 func (t *Table) prefetchFrom(p *session.Peer) *Prefetch {
 	return t.findPrefetch(func(j *Prefetch) bool { return j.from == p && !j.ending })
 }
 
-// IsNew reports whether an offer begins a file of which nothing is being fetched, or was kept. A wanted content of the
-// same size may be that file under another name.
+// IsNew reports whether an offer is the first for its file, and no download of that file is running or was kept. It
+// returns false if a wanted content has the same size, because that may be the same file under another name.
 func (t *Table) IsNew(m *syncproto.Offer) bool {
 	if m.From != 0 || len(m.Blocks) == 0 || t.PrefetchAt(m.Path) != nil || t.c.Parts.Has(m.Path) {
 		return false
@@ -57,7 +61,8 @@ func (t *Table) IsNew(m *syncproto.Offer) bool {
 	return true
 }
 
-// StartPrefetch begins to fetch a new offer, in place of the peer's last one. Offered has to follow.
+// StartPrefetch ends the peer's previous prefetch, and starts one for a new offer. The caller must then pass the same
+// offer to Offered.
 func (t *Table) StartPrefetch(p *session.Peer, m *syncproto.Offer) error {
 	t.EndPrefetchFrom(p)
 	job, err := t.c.Receiver.Prefetch(p.Source, m)
@@ -85,11 +90,11 @@ func (t *Table) Offered(p *session.Peer, m *syncproto.Offer) {
 		t.stop(j)
 		return
 	}
-	p.Source.Put(j.Job) // if the source is closed, the session ends
+	p.Source.Put(j.Job) // this fails only if the session is ending
 }
 
-// EndPrefetch ends the prefetch of a path, or of the same content elsewhere. It returns its path until it is over, and
-// then "".
+// EndPrefetch stops the prefetch of path, or else one of the same content under another path. It returns the path of
+// that prefetch while it is still ending, and "" once there is none.
 func (t *Table) EndPrefetch(path string, content merkle.Hash) string {
 	j := t.PrefetchAt(path)
 	if j == nil && !content.IsZero() {

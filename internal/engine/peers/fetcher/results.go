@@ -12,6 +12,9 @@ import (
 	"resonate/syncproto"
 )
 
+// This file turns the end of a download into a Result. A job's callback only queues a function in Table.ended. The want
+// changes its state when the replica collects the result with Results.
+
 // An Outcome says how a fetch or a search has ended.
 type Outcome uint8
 
@@ -22,25 +25,25 @@ const (
 	Missing                     // the source does not have the content
 	OtherSource                 // another source can be tried at once
 	Disconnected                // the session has ended
-	Failed                      // for another reason
+	Failed                      // the fetch has failed for another reason
 	Searched                    // Search has found nothing new on this disk; a peer may have
 	NotHere                     // SearchHere has found nothing
 )
 
-// A Result is the end of a fetch or a search. Whatever waits for its Path can go on.
+// A Result reports the end of a fetch or a search. Work that waits for its Path can continue.
 type Result struct {
 	Outcome Outcome
 	Path    string
 	Want    *Want // nil if Released
 
-	// Of a fetch.
+	// These are set only for a fetch.
 	Job  *transfer.Job
-	Disk index.Disk // of Job.Temp, which now belongs to the caller
+	Disk index.Disk // describes the file Job.Temp, which now belongs to the caller
 	Data []byte     // the content of a small file
 	Err  error
 }
 
-// Results returns what has ended since the last call.
+// Results yields the results of the fetches and searches that have ended since the last call.
 func (t *Table) Results() iter.Seq[Result] {
 	return func(yield func(Result) bool) {
 		for len(t.ended) > 0 {
@@ -62,7 +65,8 @@ type download struct {
 	unsupplied bool // see Plan
 }
 
-// finish enters the end of a download in the table.
+// finish updates the table and the want after a download has ended, and returns the result. If the want was removed
+// meanwhile, it deletes the fetched file.
 func (t *Table) finish(d download, disk index.Disk, err error) Result {
 	w, job, data := d.want, d.job, d.job.Data
 	w.state, w.Data, job.Data = Idle, nil, nil
@@ -86,26 +90,27 @@ func (t *Table) finish(d download, disk index.Disk, err error) Result {
 	switch {
 	case outcome == Fetched && job.Patch == nil:
 		w.job = nil
-	case w.full != nil: // no fault of the source
+	case w.full != nil: // a full disk does not count as a failure of the source
 		w.job = nil
-	case errors.Is(err, transfer.ErrMetered): // nor is this
+	case errors.Is(err, transfer.ErrMetered): // neither does a metered connection
 		w.job, w.Blocks = nil, job.Blocks
 	case outcome == Missing, outcome == Failed:
 		w.countFailure()
 	}
-	if errors.Is(err, syncproto.ErrWrongHash) { // perhaps the list that was announced
+	if errors.Is(err, syncproto.ErrWrongHash) { // the announced block list may be wrong, so the next try requests it
 		w.Blocks = nil
 	}
 	return Result{Outcome: outcome, Path: w.path, Want: w, Job: job, Disk: disk, Data: data, Err: err}
 }
 
+// outcome classifies the error with which a download has ended.
 func (d download) outcome(err error) Outcome {
 	switch {
 	case err == nil:
 		return Fetched
 	case errors.Is(err, syncproto.ErrGone), errors.Is(err, context.Canceled):
 		return Missing
-	case errors.Is(err, transfer.ErrNoSource) && d.source == Copy: // the file has changed
+	case errors.Is(err, transfer.ErrNoSource) && d.source == Copy: // the local file has changed
 		return Missing
 	case errors.Is(err, syncproto.ErrWrongHash) && (d.unsupplied || d.want.failures < AnnouncerTries):
 		return Missing // the peer may not have noticed a write yet
@@ -117,7 +122,7 @@ func (d download) outcome(err error) Outcome {
 	return Failed
 }
 
-// endDownload lets other wants download the content that w will not bring.
+// endDownload releases the row's download if w has it, so that another want can download the content.
 func (t *Table) endDownload(w *Want) {
 	if r := t.rows[w.entry.Content]; r.download == w {
 		r.download = nil
@@ -131,8 +136,9 @@ func (w *Want) countFailure() {
 	w.failuresSinceJoin++
 }
 
-// RetryAfter returns the pause before a content that has been missed for some time is asked for again. No peer
-// announces a file that its user moved away and back, so the pause stays a small part of that time.
+// RetryAfter returns the delay before the next try for a content that has been unavailable for the duration missed. The
+// delay doubles with each failure, up to a minute. It is also limited to an eighth of missed, or a second if that is
+// more, because no peer announces a file that its user has moved away and back.
 func (w *Want) RetryAfter(missed time.Duration) time.Duration {
 	return min(20*time.Millisecond<<min(w.failuresSinceJoin, 12), max(time.Second, missed/8), time.Minute)
 }

@@ -12,19 +12,20 @@ import (
 	"resonate/syncproto"
 )
 
-// A content that no source has is searched for by its hash: in this folder, in its history, and then in those of the
-// peers. The next fetch uses what was found.
+// This file searches by hash for a content that no source could supply, for example because the file was renamed or
+// replaced meanwhile. It looks in this folder, then in its history, and then asks the peers to search theirs. The next
+// fetch uses what was found.
 
 const (
 	searchTries     = 4  // after this many failed fetches, peers are asked to search
-	searchAgain     = 16 // and again after each so many
+	searchAgain     = 16 // peers that found nothing are asked again after every so many failures
 	walkPauseFactor = 20 // the pause between walks of the tree, as a multiple of the last one's duration
 
 	// dialTimeout is how long a node with the content may take to connect, before a lazy one is made to download it.
 	dialTimeout = time.Second
 )
 
-// Search looks for a content that has been wanted since a time. A Result follows.
+// Search starts a search for the content of w, which has been wanted from the time since. A Result follows.
 func (t *Table) Search(w *Want, since time.Time) {
 	failed := w.Local
 	if file := t.inFolder(w.entry.Content); file != "" && file != failed {
@@ -50,7 +51,8 @@ func (t *Table) Search(w *Want, since time.Time) {
 	})
 }
 
-// SearchHere is for a content that no member is left to ask for. If that is on this disk, its copy begins.
+// SearchHere searches only this disk, for a content that no member is left to ask for. If it finds the content, it
+// starts to copy it. A Result follows.
 func (t *Table) SearchHere(w *Want) {
 	t.search(w, nil, func(f searchResult) Outcome {
 		if f.file == "" {
@@ -72,9 +74,9 @@ func (t *Table) searchers(w *Want, since time.Time) []*session.Peer {
 	})
 }
 
-// A searchResult is what a search has found out.
+// A searchResult is what the worker of a search has found.
 type searchResult struct {
-	file    string           // in the history; "": none
+	file    string           // a file in the history that has the content; "": none
 	blocks  merkle.BlockList // nil: neither the history nor a peer has the content
 	lacking []merkle.NodeID
 }
@@ -105,7 +107,8 @@ func (t *Table) search(w *Want, ask []*session.Peer, finish func(searchResult) O
 	})
 }
 
-// inFolder returns a file in the folder that has a wanted content, or "".
+// inFolder returns a file in the folder that has a wanted content, or "". It walks the tree for all wanted contents at
+// once, and between walks answers from the last result.
 func (t *Table) inFolder(content merkle.Hash) string {
 	cat := t.c.Catalog
 	if now := time.Now(); now.After(t.nextWalk) { // one walk is enough for all the files of a renamed directory
@@ -127,6 +130,7 @@ func (t *Table) inFolder(content merkle.Hash) string {
 // Lacking returns the peers that have searched for the content in vain. The caller must not change the list.
 func (w *Want) Lacking() []merkle.NodeID { return w.lacking }
 
+// forgetAnswer removes a peer from those that have searched in vain, so that it may be asked again.
 func (w *Want) forgetAnswer(of merkle.NodeID) {
 	w.lacking = slices.DeleteFunc(w.lacking, func(id merkle.NodeID) bool { return id == of })
 }

@@ -13,22 +13,25 @@ import (
 	"resonate/merkle"
 )
 
+// This file picks the cheapest source for a content (Choose), and starts the job that fetches it (Start). The package
+// comment in fetcher.go has the whole mechanism.
+
 // MaxWait is how long a version waits for the same content to arrive under another name.
 const MaxWait = 30 * time.Second
 
 // A Request is what the replica knows of a version when it asks for the content.
 type Request struct {
-	Announcers []*session.Peer // the newest last; their sessions may have ended
-	Suppliers  []*session.Peer // those of them that have the content
+	Announcers []*session.Peer // the peers that announced the version, newest last; some may be disconnected
+	Suppliers  []*session.Peer // the announcers that have the content
 	Names      []string        // the paths at which peers may have it; each try takes the next
-	Since      time.Time       // when the version came
-	Rotation   int             // added to the number of failures where that picks a peer or a name
+	Since      time.Time       // when the version was received
+	Rotation   int             // an offset for the choice of the peer and the name, which rotates with each failure
 
-	Edit          bool // it is a recent edit, and no bulk work
+	Edit          bool // the version is a recent edit, and not bulk work
 	Missed        bool // the last try has found no source
 	NotDownloaded bool // the file at its path has no blocks on this disk
-	AnyPeer       bool // it must not wait for a nearer peer
-	Independent   bool // it must not wait for the download of another path, which may wait for this one
+	AnyPeer       bool // the fetch must not wait for a nearer peer
+	Independent   bool // the fetch must not wait for another path's download, which could deadlock
 }
 
 // A Source is a way to get a content.
@@ -39,7 +42,7 @@ const (
 	Inline Source = iota // the bytes that came with the announcement
 	Copy                 // a file on this disk, without a peer
 	Whole                // one request to one peer, which may send its difference from the file at the path
-	Blocks               // the blocks that are on this disk (see transfer.LocalSources), and the others, or their differences, from all suppliers
+	Blocks               // block by block, from this disk (see transfer.LocalSources) or else from all suppliers
 )
 
 // A Plan says how a content is fetched.
@@ -47,7 +50,8 @@ type Plan struct {
 	Source Source
 	Peers  []*session.Peer
 
-	// For Blocks, the caller adds what it knows of the path. Own.Twin and Own.Kept are set by the table.
+	// Own lists the local files that may have some of the blocks. The table sets Own.Twin and Own.Kept. For the source
+	// Blocks, the caller fills in the rest.
 	Own      transfer.LocalSources
 	Demanded bool // a program waits for a part of the file
 
@@ -57,8 +61,8 @@ type Plan struct {
 	unsupplied bool // the version was announced, but by no connected peer that has the content
 }
 
-// A BusyError reports that the content is being downloaded for a path. A Result with that path follows, or the path's
-// version is put in place.
+// A BusyError reports that the same content is being downloaded for Path. The caller should try again after a Result
+// for Path, or when the version of Path has been applied.
 type BusyError struct{ Path string }
 
 func (e BusyError) Error() string { return "it is being fetched for " + e.Path }
@@ -105,7 +109,7 @@ func (t *Table) Choose(w *Want, req Request, now time.Time) (Plan, error) {
 	}
 	other := t.rows[e.Content].download
 	mayWait := other != nil && now.Sub(req.Since) < MaxWait
-	if mayWait && !other.listed { // it was canceled, and is about to leave a partial download
+	if mayWait && !other.listed { // the other download was canceled; wait, so that its blocks can be reused
 		return p, BusyError{other.path}
 	}
 
@@ -121,8 +125,9 @@ func (t *Table) Choose(w *Want, req Request, now time.Time) (Plan, error) {
 	return p, nil
 }
 
-// storedCopy returns the file in which package postponed has stored a content, or "". If a copy of that file has just
-// failed, it is damaged, and is dropped.
+// storedCopy returns the file in which package postponed has stored the content, and its blocks, or "". missed says
+// that the last try has failed. If that try was a copy of the stored file, the file is damaged, and storedCopy drops
+// it.
 func (t *Table) storedCopy(w *Want, missed bool) (string, merkle.BlockList) {
 	file, blocks := t.c.Waiting.Content(w.path, w.entry.Content)
 	if file != "" && file == w.Local && missed {
@@ -150,7 +155,7 @@ func (t *Table) fitsOneRequest(w *Want, req Request) bool {
 	return len(w.Blocks) == 1 || w.entry.Size <= merkle.MinBlock || job.FitsOneRequest() && req.NotDownloaded && !t.c.Parts.Has(w.path)
 }
 
-// Start carries out a plan that Choose has just made. Unless it fails, a Result follows.
+// Start starts the job for a plan that Choose has just returned. Unless it fails, a Result follows.
 func (t *Table) Start(w *Want, p Plan) error {
 	job := &transfer.Job{
 		Path: w.path, Named: p.name, Entry: w.entry, Temp: t.c.Folder.TempName(), Edit: p.edit, Awaited: w.urgent,
@@ -163,7 +168,7 @@ func (t *Table) Start(w *Want, p Plan) error {
 	d := download{w, job, p.Source, p.unsupplied}
 	job.Ended = func(disk index.Disk, err error) {
 		t.ended = append(t.ended, func() Result { return t.finish(d, disk, err) })
-		if errors.Is(err, transfer.ErrNotBegun) { // the only end that can come in the middle of a turn
+		if errors.Is(err, transfer.ErrNotBegun) { // only this error can be reported in the middle of a turn
 			t.c.Loop.WakeIn(0)
 		}
 	}
