@@ -61,7 +61,8 @@ func (t *Table) SearchHere(w *Want) {
 		if f.file == "" {
 			return NotHere
 		}
-		_ = t.Start(w, Plan{Source: Copy, Own: transfer.LocalSources{Twin: f.file}, name: w.path, blocks: f.blocks}) // a copy always starts
+		// Start cannot fail for a copy.
+		_ = t.Start(w, Plan{Source: Copy, Own: transfer.LocalSources{Twin: f.file}, name: w.path, blocks: f.blocks})
 		return OtherSource
 	})
 }

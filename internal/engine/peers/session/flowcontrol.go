@@ -60,8 +60,9 @@ type priorityState struct {
 	ordered      int          // queued operations and boundaries of batches, which no edit overtakes
 	lastFollower string       // the last edit that must not overtake new files: see Work.FollowsNewFiles
 	unackedEdits int
-	editBytes    int // of their contents
-	loadBytes    int // the estimated size of the rounds that loadAndSend has yet to send
+	// editBytes is how many bytes of content were sent with the unacknowledged edits.
+	editBytes int
+	loadBytes int // the estimated size of the rounds that loadAndSend has yet to send
 }
 
 // count updates the counters for an item that enters the queue (by is 1) or leaves it (by is -1).

@@ -79,8 +79,8 @@ func (g *guests) prepare(p *Peer) error {
 	s := g.s
 	arrival, _ := s.cluster.Arrival(members.ID(p.ID))
 	// A member that lacks deletions from before the guest's arrival may still have the deleted files. The guest gets no
-	// tombstones for them, so it would download them. A later tombstone in the tree does not prove that the earlier ones
-	// are there, because changes arrive in any order.
+	// tombstones for them, so it would download them. A later tombstone in the tree does not prove that the earlier
+	// ones are there, because changes arrive in any order.
 	m, _ := s.cluster.Member(members.ID(p.ID))
 	if merkle.NodeID(m.AdmittedBy) != s.self && !s.o.Witness && !s.catalog.SeenOrMade().Covers(arrival.Stamps) {
 		return errors.New("that machine has yet to receive the changes from before the invitation")

@@ -11,8 +11,9 @@ import (
 // This file decides whether a peer is still worth waiting for.
 //
 // A connected peer is absent when it has owed an answer for SilentTime, and has sent no byte in that time (Silence).
-// Its session stays open, and its next message ends the absence. Time in which this process did not run is not counted.
-// Separately, a peer is progressing while it is seen to work on the changes that it was announced (reportWork).
+// Its session stays open, and the next byte from it ends the absence. Time in which this process did not run is not
+// counted. Separately, a peer is progressing while it is seen to work on the changes that it was announced
+// (reportWork).
 
 // SilentTime is how long a node may owe an answer before it counts as absent. An election of the lock service's leader
 // is over by then.

@@ -75,7 +75,7 @@ type Peer struct {
 
 	outbox
 	DrainedAt  time.Time              // when the outbox was last found empty, with all acknowledged
-	acks       []uint64               // to be sent
+	acks       []uint64               // acknowledgements that EndTurn has yet to send
 	theirs     map[string]merkle.Hash // versions that the peer has announced since the roots were last equal
 	confirming map[string]merkle.Hash // versions that Confirms has announced
 

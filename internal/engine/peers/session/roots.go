@@ -42,8 +42,9 @@ type rootParts struct {
 // rootKeyFor returns the summary of the Root that p would be sent now. If this node is p's hub and the two roots are
 // equal, it also returns the list of the nodes that agree.
 func (s *Manager) rootKeyFor(p *Peer, parts rootParts) (key rootKey, a agreement) {
-	key = rootKey{state: s.tree.Root().State, knowledge: merkle.Hash{1}, hub: s.hub} // never the zero key
-	if !p.Indirect {                                                                 // an indirect peer gets the vectors through the gateways
+	// The placeholder for knowledge keeps the key from being zero, so that the root of an empty folder is sent too.
+	key = rootKey{state: s.tree.Root().State, knowledge: merkle.Hash{1}, hub: s.hub}
+	if !p.Indirect { // an indirect peer gets the vectors through the gateways
 		key.knowledge = parts.knowledge()
 	}
 	if p.hub == s.self && p.Root == key.state {

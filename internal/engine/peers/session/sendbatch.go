@@ -97,7 +97,8 @@ func (r *announceRound) addVersion(path string, inline bool) *syncproto.Announce
 	if n := s.o.Notes.Get(path); n != nil {
 		a.Vacated = n.Vacated(s.tree)
 	}
-	if a.Database = s.work.DatabaseDigest(path, e); !s.o.Waiting.Has(path, e) { // a waiting version is sent without content
+	// A version that waits for an open file is announced without its content, which the peer then requests.
+	if a.Database = s.work.DatabaseDigest(path, e); !s.o.Waiting.Has(path, e) {
 		a.Supply = s.supplyOf(p, a)
 		u.inlineBytes = r.addContent(a, inline)
 	}

@@ -94,8 +94,8 @@ func (s *Manager) announceSubtree(p *Peer, top string) {
 		}
 		return
 	}
-	// A peer that may have the files reads a directory as soon as it is announced, and then needs the versions of all its
-	// files. So each directory is followed by its files, before any subdirectory that has entries.
+	// A peer that may have the files reads a directory as soon as it is announced, and then needs the versions of all
+	// its files. So each directory is followed directly by its files.
 	for dir := range s.tree.Parents(top) {
 		if e := s.tree.Get(dir); e != nil {
 			announce(dir, e)

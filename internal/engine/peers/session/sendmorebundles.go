@@ -35,7 +35,7 @@ func (r *announceRound) addFurther() int {
 	}
 	dir, _ := merkle.SplitPath(p.out[0].path)
 	files, contents := r.furtherBundle(dir)
-	if len(files) < minFurther || p.IsQueued(dir) || !r.s.tree.Get(dir).IsDir() { // a queued version of dir must not be sent early
+	if len(files) < minFurther || p.IsQueued(dir) || !r.s.tree.Get(dir).IsDir() { // dir must not be sent early
 		return 0
 	}
 	a := r.addVersion(dir, false) // counting what is below it would hash the whole directory again
