@@ -32,7 +32,7 @@ func (pb *publisher) publishAll(out []*change, token merkle.Token) {
 		pb.lockFiles = lockFileStamps{last: op.by.Stamp, lastWork: lastWork}
 	}
 	slices.SortFunc(out, publishOrder)
-	renamedFiles := pb.maySplit(out)
+	renamedFiles := pb.renamesToNote(out)
 	pb.approvals.noteSent(pb.approvals.deletedDirs(out), time.Now())
 	if out[0].set != nil && len(out) > 1 && len(out) <= maxBatched {
 		pb.publishBatch(out, op)
@@ -67,22 +67,19 @@ func (pb *publisher) publishEach(out []*change, op operation) {
 	removals, parts := pb.removals(out, op.by)
 	for _, c := range out {
 		op.silent = parts[c]
-		pb.publish(c, pb.operationFor(c, op))
+		own := op
+		// A write-ahead log needs a later stamp than its database, if op has changed that too: see package checkpoint.
+		if c.attrs != nil && pb.checkpoints.NeedsLaterStamp(c.path, op.by.Stamp) {
+			if later, err := pb.begin(op.by.Token); err == nil {
+				own = later
+			}
+		}
+		pb.publish(c, own)
 	}
 	for _, removal := range removals {
 		pb.announceTreeOp(removal, nil)
 		pb.auditTreeOp(removal, nil)
 	}
-}
-
-// operationFor returns op, or a later one if c is the log of a database that op has changed: see package checkpoint.
-func (pb *publisher) operationFor(c *change, op operation) operation {
-	if c.attrs != nil && pb.checkpoints.NeedsLaterStamp(c.path, op.by.Stamp) {
-		if later, err := pb.begin(op.by.Token); err == nil {
-			return later
-		}
-	}
-	return op
 }
 
 // publish adds a change on disk to the tree, as a version of op.

@@ -46,9 +46,9 @@ func (pb *publisher) reusesName(path string, tombstone *merkle.Entry) bool {
 	})
 }
 
-// isLaterState reports whether the new file c, which was renamed from the path of the deletion gone, stems from the
+// stemsFromSynced reports whether the new file c, which was renamed from the path of the deletion gone, stems from the
 // synced version of that. It may be another file that had taken the name, or a save that has not seen that version.
-func (pb *publisher) isLaterState(gone, c *change) bool {
+func (pb *publisher) stemsFromSynced(gone, c *change) bool {
 	recorded := pb.catalog.CurrentDisk(gone.path)
 	same := pb.folder.Same(recorded, c.path, c.disk).Or(recorded.Inode == c.disk.Inode)
 	return !pb.isConcurrentSave(gone) && (same || !pb.looksUnrelated(c, gone.path, pb.tree.Get(gone.path)))
@@ -100,9 +100,9 @@ func (pb *publisher) looksUnrelated(c *change, path string, synced *merkle.Entry
 // moveReusesName reports whether a move that is about to enter the tree gives the name of a deleted file to a new one,
 // as at the end of a download.
 func (pb *publisher) moveReusesName(op *treeOp) bool {
-	stood := pb.tree.Get(op.to)
-	return stood != nil && !stood.Live() && pb.tree.Kind(op.from) == merkle.File && moves.LeavesNote(op.from, op.to) &&
-		pb.reusesName(op.to, stood)
+	target := pb.tree.Get(op.to)
+	return target != nil && !target.Live() && pb.tree.Kind(op.from) == merkle.File && moves.LeavesNote(op.from, op.to) &&
+		pb.reusesName(op.to, target)
 }
 
 // publishCreation publishes the creation of such a file. That takes another version, because peers derive the one

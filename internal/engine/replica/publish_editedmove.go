@@ -34,9 +34,18 @@ func (pb *publisher) enterEditedMoves(set []*change, token merkle.Token) []*chan
 		}
 		pb.publishAll(parents, token)
 		set = slices.DeleteFunc(set, func(c *change) bool { return slices.Contains(parents, c) })
-		if dir := dirOf(gone.newName); dir == "" || pb.tree.Get(dir).IsDir() {
-			pb.commitEditedMove(gone, created[gone.newName], token)
+		if dir := dirOf(gone.newName); dir != "" && !pb.tree.Get(dir).IsDir() {
+			continue
 		}
+		op, ok := pb.beginOwnMove(gone.path, gone.newName, token)
+		if !ok {
+			continue
+		}
+		// The move puts the tombstone into the tree, so the deletion then only has to be announced.
+		op.edited, gone.moved, created[gone.newName].movedHere = true, true, true
+		pb.endRebase(gone.path)
+		pb.unflushed.add(op.to, len(pb.peers) == 0)
+		pb.endOwnMove(op)
 	}
 	return set
 }
@@ -48,18 +57,6 @@ func (pb *publisher) isEditedMove(gone, c *change) bool {
 		return false
 	}
 	edited := c.attrs.Content != e.Content || c.attrs.MTime != e.MTime
-	return edited && pb.isLaterState(gone, c) &&
+	return edited && pb.stemsFromSynced(gone, c) &&
 		pb.at(c.path).rebase == nil && pb.leavesNote(gone.path, c.path) && pb.mayMove(gone.path, c.path)
-}
-
-// commitEditedMove makes the move in the tree. Its deletion then only has to be announced.
-func (pb *publisher) commitEditedMove(gone, c *change, token merkle.Token) {
-	op, ok := pb.beginOwnMove(gone.path, gone.newName, token)
-	if !ok {
-		return
-	}
-	op.edited, gone.moved, c.movedHere = true, true, true
-	pb.endRebase(gone.path)
-	pb.unflushed.add(op.to, len(pb.peers) == 0)
-	pb.endOwnMove(op)
 }

@@ -126,14 +126,14 @@ func (pb *publisher) leftWithSelection(path string) bool {
 
 // explainOrigins asks the watcher for the events that may show where inodes have gone.
 func (pb *publisher) explainOrigins() {
-	if pb.syncing {
+	if pb.syncingWatcher {
 		return
 	}
 	upTo, ok := pb.renames.LastUnexplained()
 	if !ok {
 		return
 	}
-	pb.syncing = true
+	pb.syncingWatcher = true
 	pb.loop.Go(func() {
 		ctx, cancel := context.WithTimeout(pb.ctx, maxSetWait)
 		defer cancel()
@@ -141,7 +141,7 @@ func (pb *publisher) explainOrigins() {
 			pb.log.Debug("looking for renames before all events have arrived", "cause", err)
 		}
 		pb.loop.Post(func() {
-			pb.syncing = false
+			pb.syncingWatcher = false
 			pb.renames.ExplainUpTo(upTo)
 		})
 	})

@@ -56,26 +56,23 @@ func (pb *publisher) commitMove(from, to string, token merkle.Token) {
 			runtime.Gosched()   // the connection's writer would wait for this goroutine
 		}
 	}
-	pb.dropDeletions(from, whole == nil)
-	pb.endOwnMove(op)
-}
-
-// dropDeletions drops the deletion of a path that was moved, and if it was expanded, those below it.
-func (pb *publisher) dropDeletions(from string, expanded bool) {
-	paths := []string{from}
-	if expanded {
-		paths = slices.AppendSeq(paths, pb.tree.PathsBelow(from))
+	// The move replaces the pending deletion of the old name. Unless a missing directory is tracked as one change, each
+	// path below it has a deletion too.
+	oldPaths := []string{from}
+	if whole == nil {
+		oldPaths = slices.AppendSeq(oldPaths, pb.tree.PathsBelow(from))
 	}
-	for _, path := range paths {
+	for _, path := range oldPaths {
 		if pb.paths.foundGone(path) {
 			pb.paths.setChange(path, nil)
 		}
 	}
+	pb.endOwnMove(op)
 }
 
 // endOwnMove completes a move that beginOwnMove has begun.
 func (pb *publisher) endOwnMove(op *treeOp) {
-	reuses := pb.moveReusesName(op) // the move withdraws the notes that tell
+	reuses := pb.moveReusesName(op) // This comes first, because the move withdraws the notes that it reads.
 	pb.enterOwnMove(op)
 	operation{ld: pb.ledger, by: op.by}.entered()
 	if pb.auditTreeOp(op, nil); reuses {

@@ -198,22 +198,20 @@ func (pb *publisher) movesDueSoon() bool {
 // awaitsPeersScan reports whether a pass gives its peer a moment to start and scan. The two then make a large move at
 // the same time, and not one after the other.
 func (pb *publisher) awaitsPeersScan(now time.Time) bool {
-	wait := pb.peersScanTime() - now.Sub(pb.started)
+	// The limit grows with the folder, as the peer's scan does. The move itself takes about perFile for each file, so a
+	// longer wait could gain nothing.
+	const perFile = 40 * time.Microsecond
+	var limit time.Duration
+	if pb.o.OnePass && pb.expectsPeers() {
+		limit = firstPeerTime + time.Duration(pb.catalog.RecordCount())*perFile
+	}
+	wait := limit - now.Sub(pb.started)
 	hasScanned := func(id merkle.NodeID) bool { return pb.peers[id].RootSent }
 	if wait <= 0 || anyKey(pb.peers, hasScanned) {
 		return false
 	}
 	pb.loop.WakeIn(wait)
 	return true
-}
-
-// peersScanTime returns how long after its start a node may do that. It grows with the folder, as the scan does.
-func (pb *publisher) peersScanTime() time.Duration {
-	const perFile = 40 * time.Microsecond // about what the move takes, so a longer wait could gain nothing
-	if !pb.o.OnePass || !pb.expectsPeers() {
-		return 0
-	}
-	return firstPeerTime + time.Duration(pb.catalog.RecordCount())*perFile
 }
 
 // reviewFirstScan judges what the first scan has found, once it is known which of that was only moved.

@@ -20,9 +20,9 @@ import (
 // content into a log or a database. Sizes say nothing there, since other programs write to the same file.
 
 const (
-	newFilesPoll      = 100 * time.Millisecond // an open file grows without an event, so a waiting change checks again
-	longestBehindOpen = 10 * time.Minute       // a recording may go on for hours
-	longestBehindEdit = 10 * time.Second       // a pause is shorter, but the edit may then wait for its lock
+	newFilesPoll       = 100 * time.Millisecond // an open file grows without an event, so a waiting change checks again
+	maxWaitForOpenFile = 10 * time.Minute       // a recording may go on for hours
+	maxWaitForEdit     = 10 * time.Second       // a pause is shorter, but the edit may then wait for its lock
 )
 
 // A newFileOrder decides for one publishPass which changes wait for new files. It looks for those files only once, and
@@ -108,7 +108,7 @@ func (o *newFileOrder) awaitedByDeletion(c *change) reconcile.Wait {
 	if w := o.awaitedEdit(c); w.Exists() {
 		return w
 	}
-	left := longestBehindOpen - o.now.Sub(c.dueSince)
+	left := maxWaitForOpenFile - o.now.Sub(c.dueSince)
 	k := deletionKey{c.run, c.dueSince, left > 0 && !c.awaited && !o.pb.at(c.path).is(inbound)}
 	w, known := o.deletions[k]
 	if known {
@@ -125,7 +125,7 @@ func (o *newFileOrder) awaitedByDeletion(c *change) reconcile.Wait {
 
 // awaitedEdit returns the wait of a deletion for a paused edit, if it has one, and prioritizes that edit.
 func (o *newFileOrder) awaitedEdit(c *change) (none reconcile.Wait) {
-	i, left := slices.IndexFunc(c.edits, o.pb.isComing), longestBehindEdit-o.now.Sub(c.dueSince)
+	i, left := slices.IndexFunc(c.edits, o.pb.isComing), maxWaitForEdit-o.now.Sub(c.dueSince)
 	if i < 0 || left <= 0 {
 		return none
 	}
@@ -152,8 +152,8 @@ func (pb *publisher) isComing(e pausedEdit) bool {
 		!pb.scanner.unfinished.Has(e.path) && !pb.catalog.Ignores(e.path, false)
 }
 
-// leftBy returns the former target of a changed link that waits for its new one, or "".
-func (o *newFileOrder) leftBy(c *change) string {
+// formerTarget returns the former target of a changed link that waits for its new one, or "".
+func (o *newFileOrder) formerTarget(c *change) string {
 	target := linkTarget(o.pb.ledger, c.path, c.attrs)
 	if target == "" || !c.behindFiles && !o.awaitedByLink(c, target).Exists() {
 		return ""
@@ -185,7 +185,7 @@ func (o *newFileOrder) listUnsent() {
 		}
 	}
 	for path, c := range pb.paths.changes() {
-		if former := o.leftBy(c); former != "" {
+		if former := o.formerTarget(c); former != "" {
 			o.leaving = append(o.leaving, leavingLink{path, former})
 		} else if c.attrs != nil && c.awaitsQuiet() {
 			unsent.See(path, c.attrs.Size, false, o.now)

@@ -20,8 +20,8 @@ func (pb *publisher) noteMoveInParts(from, to string) {
 	}
 }
 
-// temporaryAge is how long a file that not all members have may still be the temporary file of a save.
-const temporaryAge = time.Minute
+// maxTempFileAge is how long a file that not all members have may still be the temporary file of a save.
+const maxTempFileAge = time.Minute
 
 // noteRenamedTo notes in the deletion of a file that it was renamed to to, unless that is a plain move: it has replaced
 // another file there, or was saved too. now is what is at to.
@@ -32,8 +32,8 @@ func (pb *publisher) noteRenamedTo(from, to string, now index.Disk) {
 	}
 }
 
-// maySplit returns the deletions with a new name whose files a peer may have edited.
-func (pb *publisher) maySplit(out []*change) (list []*change) {
+// renamesToNote returns the deletions with a new name whose files a peer may have edited.
+func (pb *publisher) renamesToNote(out []*change) (list []*change) {
 	for _, c := range out {
 		if c.newName == "" {
 			continue
@@ -42,7 +42,7 @@ func (pb *publisher) maySplit(out []*change) (list []*change) {
 		if !e.Live() || !pb.leavesNote(c.path, c.newName) || pb.ignores(c.newName, false) {
 			continue
 		}
-		if pb.catalog.Horizon().Covers(e.Version.Vector) || time.Since(time.Unix(0, e.MTime)) > temporaryAge {
+		if pb.catalog.Horizon().Covers(e.Version.Vector) || time.Since(time.Unix(0, e.MTime)) > maxTempFileAge {
 			list = append(list, c)
 		}
 	}

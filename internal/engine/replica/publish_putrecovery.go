@@ -14,8 +14,8 @@ import (
 // return as a conflict copy. So the node announces it only after a barrier. If a peer has a version from a later lock
 // that has not seen the put, the put goes to the history.
 
-// openPuts is the loop's state of the puts that an earlier run has left unanswered.
-type openPuts struct {
+// unansweredPuts is the loop's state of the puts that an earlier run has left unanswered.
+type unansweredPuts struct {
 	notes []string          // the files that record them
 	asked *barriers.Barrier // nil: no peer was asked yet
 }

@@ -24,8 +24,8 @@ import (
 // beginLockedMerge). With a version from a store, that is done without the lock if none can be had.
 
 const (
-	rebaseAgain = 20 * time.Millisecond  // the polling interval of a waiting rebase
-	lockAgain   = 200 * time.Millisecond // between the tries of a conflict to get its lock
+	rebasePoll     = 20 * time.Millisecond  // the polling interval of a waiting rebase
+	mergeLockRetry = 200 * time.Millisecond // between the tries of a conflict to get its lock
 
 	// Texts are merged at the same time until their sizes add up to maxMerging. Each counts as minMerging at least.
 	maxMerging = 2 * textmerge.MaxBytes
@@ -84,7 +84,7 @@ func (pb *publisher) leaveMergeToHolder(c *change) {
 // not answered yet. A conflict copy would be early, since the other author may be merging the two under its own lock.
 func (pb *publisher) postponeLockedMerge(c *change) {
 	for _, in := range pb.at(c.path).incoming {
-		in.pause(reconcile.ForMajority, time.Now().Add(lockAgain))
+		in.pause(reconcile.ForMajority, time.Now().Add(mergeLockRetry))
 	}
 	pb.resume(c.path)
 }
@@ -180,7 +180,7 @@ func (pb *publisher) advanceRebase(b *rebase, f *reconcile.Facts, now time.Time)
 		}
 	case reconcile.DoFetch:
 		if err := pb.applier.fetch(b.in); errors.As(err, new(obstacle)) {
-			pb.loop.WakeIn(rebaseAgain)
+			pb.loop.WakeIn(rebasePoll)
 		} else if err != nil {
 			pb.log.Debug("not merged", "path", b.c.path, "cause", err)
 			b.text = reconcile.TextFailed

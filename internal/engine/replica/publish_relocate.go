@@ -79,7 +79,7 @@ func (pb *publisher) relocateTree(r *relocation, path string) {
 	}
 	isDir := pb.tree.Kind(path) == merkle.Dir
 	pb.relocatePath(r.op, path, r.carrier)
-	r.unmapNowAndThen(pb.index)
+	r.unmapIndexWhenDue(pb.index)
 	var bundled []string
 	if isDir && r.carrier.IsExact() && pb.allows(bundleMoved, path) {
 		bundled = pb.relocateBundles(r, path)
@@ -99,8 +99,8 @@ func (pb *publisher) relocateTree(r *relocation, path string) {
 	}
 }
 
-// unmapNowAndThen keeps the index from becoming resident as a whole, while a move reads the block lists of its files.
-func (r *relocation) unmapNowAndThen(x *index.Index) {
+// unmapIndexWhenDue keeps the index from becoming resident as a whole, while a move reads the block lists of its files.
+func (r *relocation) unmapIndexWhenDue(x *index.Index) {
 	if r.op.entries-r.unmapped >= muchWork {
 		x.Unmap()
 		r.unmapped = r.op.entries
@@ -108,7 +108,7 @@ func (r *relocation) unmapNowAndThen(x *index.Index) {
 }
 
 func (pb *publisher) relocatePath(op *treeOp, path string, c *reconcile.SubtreeMover) {
-	there, carried := op.to+path[len(op.from):], c.Carry(path)
+	newPath, carried := op.to+path[len(op.from):], c.Carry(path)
 	e := pb.tree.Get(path)
 	rec := pb.catalog.Record(path)
 	if e.Live() && e.Kind == merkle.File && rec != nil && rec.Blocks() == nil && e.Size > 0 {
@@ -118,13 +118,13 @@ func (pb *publisher) relocatePath(op *treeOp, path string, c *reconcile.SubtreeM
 		}
 	}
 	if carried.Moved {
-		carried.New = pb.withMoversGaps(op, pb.tree.Get(there), carried.New)
+		carried.New = pb.withMoversGaps(op, pb.tree.Get(newPath), carried.New)
 	}
 	if carried.Source != nil {
 		carried.Old = pb.withMoversGaps(op, carried.Source, carried.Old)
 	}
 	if carried.New != nil {
-		pb.setSyncedSilently(there, carried.New)
+		pb.setSyncedSilently(newPath, carried.New)
 	}
 	if carried.Old != nil {
 		pb.setSyncedSilently(path, carried.Old)
@@ -138,18 +138,18 @@ func (pb *publisher) relocatePath(op *treeOp, path string, c *reconcile.SubtreeM
 			rec.SetBefore(c.Bases(path, rec.Before()))
 		}
 		if rec.Kind == merkle.File && pb.tick.MayHideWrite(rec.Disk()) {
-			pb.scanner.readOnceMore(there, rec.Disk()) // that of the old name finds nothing
+			pb.scanner.readOnceMore(newPath, rec.Disk()) // that of the old name finds nothing
 		}
 		if op.rescanned && pb.tick.Racy(rec.Disk()) {
 			rec.MarkForReread(catalog.Written) // a scan would not find a write whose event names the old path
 		}
-		pb.catalog.SetRecord(there, rec)
+		pb.catalog.SetRecord(newPath, rec)
 		pb.catalog.SetRecord(path, new(catalog.Record))
 		pb.ownWrites.Drop(path)
-		pb.markChanged(there)
+		pb.markChanged(newPath)
 		pb.markChanged(path)
 	}
-	pb.relocateState(path, there)
+	pb.relocateState(path, newPath)
 }
 
 // relocateBundles is relocatePath for the plain files in a directory, which get no state of their own. The small ones
@@ -197,17 +197,17 @@ func (pb *publisher) relocateBundles(r *relocation, dir string) (done []string) 
 			pb.catalog.MarkNamesChanged(dir, names)
 			done = append(done, names...)
 		}
-		r.unmapNowAndThen(pb.index)
+		r.unmapIndexWhenDue(pb.index)
 	}
 	return done
 }
 
 // movesPlainly reports whether nothing but its record is known of a file, and nothing at all of its new name.
-func (pb *publisher) movesPlainly(path, there string, rec *catalog.Record) bool {
-	_, isCopy := reconcile.ParseCopy(there)
+func (pb *publisher) movesPlainly(path, newPath string, rec *catalog.Record) bool {
+	_, isCopy := reconcile.ParseCopy(newPath)
 	settled := rec.FitsBundle() && !pb.tick.Racy(rec.Disk()) && !pb.tick.MayHideWrite(rec.Disk()) && !pb.reread.Has(path, reread.Any)
 	alone := pb.at(path).facts == 0 && pb.tree.Below(path) == merkle.Summary{} // it may have replaced a directory
-	return settled && !isCopy && alone && pb.isIdle(there, 0) && pb.tree.Kind(there) == 0 && !pb.catalog.HasLooseRecord(there)
+	return settled && !isCopy && alone && pb.isIdle(newPath, 0) && pb.tree.Kind(newPath) == 0 && !pb.catalog.HasLooseRecord(newPath)
 }
 
 // leaveTombstone leaves only a tombstone at the old name of such a file. The caller marks the path as changed.
@@ -233,29 +233,29 @@ func (pb *publisher) withMoversGaps(op *treeOp, old, e *merkle.Entry) *merkle.En
 }
 
 // relocateState moves the state of a path that is not in its record.
-func (pb *publisher) relocateState(path, there string) {
+func (pb *publisher) relocateState(path, newPath string) {
 	pb.problem(path, "", "")
 	pb.noteVacated(path)
 	if pb.isUnstorable(path) { // its new name is tried
 		pb.dropDisk(path)
-		pb.paths.mark(there, becomingStorable)
+		pb.paths.mark(newPath, becomingStorable)
 		pb.loop.WakeIn(0)
 	}
 	if p := pb.at(path).refusal; p != nil {
 		pb.paths.setRefusal(path, nil)
-		pb.paths.setRefusal(there, &control.Problem{Path: there, Cause: p.Cause, Remedy: p.Remedy, Since: p.Since})
+		pb.paths.setRefusal(newPath, &control.Problem{Path: newPath, Cause: p.Cause, Remedy: p.Remedy, Since: p.Since})
 	}
-	pb.reread.Move(path, there)
+	pb.reread.Move(path, newPath)
 	if p := pb.at(path); p.is(mustScan) {
-		pb.paths.setMustScan(there, p.trigger)
+		pb.paths.setMustScan(newPath, p.trigger)
 	}
 	for _, f := range [...]pathFlag{mustFetch, deletePending, deleterAway, mtimeDue, keptNonEmpty} {
 		if pb.at(path).is(f) {
 			pb.paths.unmark(path, f)
-			pb.paths.mark(there, f)
+			pb.paths.mark(newPath, f)
 		}
 	}
-	pb.bases.Moved(path, there)
+	pb.bases.Moved(path, newPath)
 }
 
 // followMove continues under their new names the downloads of paths, which a move has just taken there.
@@ -265,12 +265,12 @@ func (pb *publisher) followMove(op *treeOp, paths []string) {
 		if !pb.catalog.Scanned() || !pb.at(path).is(inbound) {
 			continue
 		}
-		switch there := op.to + path[len(op.from):]; {
-		case pb.lacksFile(there), pb.isNotDownloaded(there):
+		switch newPath := op.to + path[len(op.from):]; {
+		case pb.lacksFile(newPath), pb.isNotDownloaded(newPath):
 			pb.mountView.endDownload(path)
-			pb.backlog.fetchAbsent(there)
-		case pb.catalog.Presence(there) == catalog.Missing:
-			pb.backlog.fetchAbsent(there)
+			pb.backlog.fetchAbsent(newPath)
+		case pb.catalog.Presence(newPath) == catalog.Missing:
+			pb.backlog.fetchAbsent(newPath)
 		}
 	}
 }

@@ -49,7 +49,7 @@ func (pb *publisher) formSets(now time.Time) {
 	}
 	for _, pending := range []pathFlag{changedHere, beingRead} {
 		for path := range pb.paths.with(pending) {
-			if dir := dirOf(path); pb.reshapes(dir) { // neither can be published without the other: see inOrder
+			if dir := dirOf(path); pb.makesOrRemovesDir(dir) { // neither can be published without the other: see inOrder
 				groups.Join(path, dir)
 			}
 		}
@@ -93,8 +93,8 @@ func (pb *publisher) formSet(paths []string, now time.Time) {
 	}
 }
 
-// reshapes reports whether a pending change makes or removes a directory at path.
-func (pb *publisher) reshapes(path string) bool {
+// makesOrRemovesDir reports whether a pending change makes or removes a directory at path.
+func (pb *publisher) makesOrRemovesDir(path string) bool {
 	c := pb.at(path).change
 	return c != nil && pb.tree.Get(path).IsDir() != (c.attrs != nil && c.attrs.Kind == merkle.Dir)
 }

@@ -93,7 +93,7 @@ func (pb *publisher) moveBack(from, to string, b *locking.Claim) bool {
 		pb.log.Debug("cannot undo a rename", "path", from, "name", to, "cause", err)
 		return false
 	}
-	pb.undoneRename(from, to, publishlock.LockedBy(b), publishlock.RemedyFor(b))
+	pb.finishUndo(from, to, publishlock.LockedBy(b), publishlock.RemedyFor(b))
 	return true
 }
 
@@ -111,8 +111,8 @@ func (pb *publisher) renameBack(from, to string) error {
 	return pb.placer.Rename("aside.back", to, from)
 }
 
-// undoneRename reports that a rename was undone, and scans both names.
-func (pb *publisher) undoneRename(from, to, cause, remedy string) {
+// finishUndo reports that a rename was undone, and scans both names.
+func (pb *publisher) finishUndo(from, to, cause, remedy string) {
 	pb.log.Warn("renamed here while another node holds a lock on it: undone", "path", from, "name", to, "cause", cause, "remedy", remedy)
 	rec := auditlog.RecordOf(audit.Conflict, from, cmp.Or(pb.tree.Get(from), new(merkle.Entry)))
 	rec.Cause = cause
@@ -130,8 +130,8 @@ func (pb *publisher) undoneRename(from, to, cause, remedy string) {
 	pb.markForScan(to) // parts of it may be published
 }
 
-// keptQuiet is how long no further kept file must have been announced before a rename is taken back.
-const keptQuiet = 500 * time.Millisecond
+// takeBackDelay is how long no further kept file must have been announced before a rename is taken back.
+const takeBackDelay = 500 * time.Millisecond
 
 // takeBackMoves undoes the moves that were published without a lock, once the files that a holder has kept are back.
 func (pb *publisher) takeBackMoves(now time.Time) {
@@ -139,8 +139,8 @@ func (pb *publisher) takeBackMoves(now time.Time) {
 	switch {
 	case since.IsZero():
 		return
-	case now.Sub(since) < keptQuiet || pb.backlog.busy(comparing|reconcile.Receiving):
-		pb.loop.WakeIn(keptQuiet)
+	case now.Sub(since) < takeBackDelay || pb.backlog.busy(comparing|reconcile.Receiving):
+		pb.loop.WakeIn(takeBackDelay)
 		return
 	}
 	for _, m := range pb.backlog.unlockedMoves.TakeKept() {
@@ -152,7 +152,7 @@ func (pb *publisher) takeBackMoves(now time.Time) {
 			pb.log.Warn("a rename of what another node had locked was only partly undone", "path", from, "name", to, "cause", err,
 				"remedy", "move the rest by hand")
 		}
-		pb.undoneRename(from, to, "it was renamed without a lock, while another node had locked it", "rename it again when it is free")
+		pb.finishUndo(from, to, "it was renamed without a lock, while another node had locked it", "rename it again when it is free")
 		pb.scanner.startScan(dirOf(from), false)
 	}
 }

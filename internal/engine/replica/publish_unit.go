@@ -24,7 +24,7 @@ func (o *publishPass) awaitsRepository(c *change) bool {
 	if !rank.Follows() || c.ofCommand || c.attrs != nil && c.attrs.Kind == merkle.Dir {
 		return false
 	}
-	if c.attrs == nil && pb.reshapes(u.Root) { // the whole repository is deleted
+	if c.attrs == nil && pb.makesOrRemovesDir(u.Root) { // the whole repository is deleted
 		return false
 	}
 	waits := pb.outbox.AwaitsWrites(&c.order, u, rank, o.now)
@@ -67,17 +67,6 @@ func (o *publishPass) withholdDatabases(list []cleared) []cleared {
 	return slices.DeleteFunc(list, func(c cleared) bool { return waiting[c.change] })
 }
 
-// wakeForUnits schedules the next round for the changes that wait for their units.
-func (o *publishPass) wakeForUnits(published int) {
-	switch {
-	case !o.inUnits:
-	case published > 0:
-		o.pb.loop.WakeIn(0)
-	default:
-		o.pb.loop.WakeIn(waitAgain)
-	}
-}
-
 // unitChanges is the publisher as unitorder.Outbox needs it.
 type unitChanges struct{ pb *publisher }
 
@@ -103,7 +92,7 @@ func (h unitChanges) Writes() iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for path, c := range h.pb.paths.changes() {
 			// A file that replaces a directory waits for the deletions below it.
-			if c.attrs != nil && !h.pb.reshapes(path) && !yield(path) {
+			if c.attrs != nil && !h.pb.makesOrRemovesDir(path) && !yield(path) {
 				return
 			}
 		}

@@ -164,7 +164,7 @@ func (rc *receiver) enterStaged(b *applyGroup) {
 		if w.err == nil {
 			rc.applier.inherit(in.path, w.entry)
 			rc.enqueueUnwritten(w)
-			rc.noteTimed(w, w.in.path == b.top, now)
+			rc.noteMTimeSet(w, w.in.path == b.top, now)
 		}
 		switch {
 		case w.err != nil:
@@ -193,9 +193,9 @@ func (rc *receiver) enterStaged(b *applyGroup) {
 	}
 }
 
-// noteTimed remembers the stat of a staged directory that has an old mtime. Removing a name would change that mtime, so
+// noteMTimeSet remembers the stat of a staged directory that has an old mtime. Removing a name would change that mtime, so
 // its event needs no scan of each name.
-func (rc *receiver) noteTimed(w *groupPath, renamed bool, now time.Time) {
+func (rc *receiver) noteMTimeSet(w *groupPath, renamed bool, now time.Time) {
 	d := w.disk
 	if d.Kind != merkle.Dir || now.Sub(time.Unix(0, d.MTime)) < max(changecheck.Racy, time.Duration(rc.tick)) || w.in.dirMTime == 0 {
 		return

@@ -32,7 +32,7 @@ func (rc *receiver) joinsGroup(in *incoming, s reconcile.Step, f *reconcile.Fact
 	if !writes && s.Do != reconcile.DoPut || !rc.suitsGroup(in, s.Plan, f) {
 		return false
 	}
-	w := &groupPath{in: in, entry: in.theirs, displaces: f.LocalState.LastWritten == merkle.File && !keepsFile(in, f)}
+	w := &groupPath{in: in, entry: in.theirs, displaces: f.LocalState.LastWritten == merkle.File && !alreadyHasContent(in, f)}
 	if w.data = in.want.Data; !writes {
 		w.data = nil
 	} else if w.data == nil {
@@ -50,8 +50,8 @@ func (rc *receiver) suitsGroup(in *incoming, plan reconcile.Plan, f *reconcile.F
 	return firstTry && isBulk && rc.isPlainChange(in, plan, f)
 }
 
-// keepsFile reports whether the file at the path of a version has its content already.
-func keepsFile(in *incoming, f *reconcile.Facts) bool {
+// alreadyHasContent reports whether the file at the path of a version has its content already.
+func alreadyHasContent(in *incoming, f *reconcile.Facts) bool {
 	return in.theirs.Live() && f.LocalState.Content
 }
 
@@ -66,11 +66,11 @@ func (rc *receiver) isPlainChange(in *incoming, plan reconcile.Plan, f *reconcil
 		return false
 	case !plain(mine) || !plain(in.theirs) || p.LastWritten != 0 && p.LastWritten != merkle.File || p.Unstorable:
 		return false
-	case p.LastWritten == 0 && (keepsFile(in, f) || !in.theirs.Live()): // no file comes or goes
+	case p.LastWritten == 0 && (alreadyHasContent(in, f) || !in.theirs.Live()): // no file comes or goes
 		return false
-	case keepsFile(in, f) && (!mine.Live() || mine.Mode == in.theirs.Mode && mine.MTime == in.theirs.MTime):
+	case alreadyHasContent(in, f) && (!mine.Live() || mine.Mode == in.theirs.Mode && mine.MTime == in.theirs.MTime):
 		return false
-	case keepsFile(in, f) && rc.readOnly.Len() > 0: // the file may be marked as locked, and get its mode back first
+	case alreadyHasContent(in, f) && rc.readOnly.Len() > 0: // the file may be marked as locked, and get its mode back first
 		return false
 	}
 	return !rc.affectsOthers(in.path) && !rc.at(dirOf(in.path)).is(noRenames) && rc.allows(groupInPlace, in.path)
@@ -181,14 +181,14 @@ func (rc *receiver) commitInPlace(b *applyGroup) {
 		}
 	}
 	if rc.o.CacheSize > 0 { // see keepSuperseded, which needs the time at which a file enters the history
-		rc.putAll(singles)
+		rc.putGroupFiles(singles)
 	} else {
-		rc.temps.ArchiveBeside(func() { rc.putAll(singles) })
+		rc.temps.ArchiveBeside(func() { rc.putGroupFiles(singles) })
 	}
 }
 
-// putAll applies versions whose contents and intents are durable.
-func (rc *receiver) putAll(versions []*incoming) {
+// putGroupFiles applies versions whose contents and intents are durable.
+func (rc *receiver) putGroupFiles(versions []*incoming) {
 	now, puts := time.Now(), make([]placer.Prepared, len(versions))
 	rc.bases.CountNew(len(versions), now)
 	err := rc.placer.Together(func() error {
@@ -242,7 +242,7 @@ func (rc *receiver) prepareInGroup(in *incoming, closed *safefs.Info, now time.T
 		return none
 	}
 	put := rc.applier.newPut(in.path, in.theirs, &in.content, nil)
-	if put.Away, put.InGroup, put.NoWriter = in.away, true, closed != nil; put.InPlace != keepsFile(in, &f) {
+	if put.Away, put.InGroup, put.NoWriter = in.away, true, closed != nil; put.InPlace != alreadyHasContent(in, &f) {
 		return none
 	}
 	if p, ready, _ := rc.applier.preparePut(put, noFlush); ready {

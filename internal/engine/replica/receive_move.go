@@ -31,7 +31,10 @@ func (rc *receiver) move(op *treeOp) error {
 	case rc.tree.Get(op.to).Live(), rc.tree.HasLive(op.to), rc.catalog.CurrentDisk(op.to).Kind != 0, rc.at(op.to).is(unpublished):
 		return errTargetTaken
 	case rc.movesInTreeOnly(op):
-		rc.moveInTree(op)
+		rc.publisher.relocate(op)
+		rc.resume(op.from)
+		rc.resume(op.to)
+		rc.backlog.fetchAbsent(op.to) // The file may have to be on this disk under its new name.
 		return nil
 	case rec == nil || rec.Disk().Kind != rc.tree.Get(op.from).Kind || (dir != "" && rc.catalog.CurrentDisk(dir).Kind != merkle.Dir):
 		return errNotOnDisk
@@ -120,12 +123,4 @@ func (rc *receiver) movesInTreeOnly(op *treeOp) bool {
 	_, errFrom := rc.root.Lstat(op.from)
 	_, errTo := rc.root.Lstat(op.to)
 	return folder.Absent(errFrom) && folder.Absent(errTo)
-}
-
-// moveInTree applies such a move.
-func (rc *receiver) moveInTree(op *treeOp) {
-	rc.publisher.relocate(op)
-	rc.resume(op.from)
-	rc.resume(op.to)
-	rc.backlog.fetchAbsent(op.to) // if it is needed under that name
 }

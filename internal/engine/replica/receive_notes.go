@@ -170,7 +170,7 @@ func (h movesHost) Rename(n moves.Move, plan reconcile.MovePlan, prepared bool, 
 	if plan.Verdict == reconcile.GiveWay {
 		return nil, h.giveWay(plan.From, n.MoveNote)
 	}
-	if h.partsDatabase(n.From) {
+	if h.separatesJournal(n.From) {
 		return nil, errors.New("a database would be parted from its journal")
 	}
 	if prepared {
@@ -180,9 +180,9 @@ func (h movesHost) Rename(n moves.Move, plan reconcile.MovePlan, prepared bool, 
 	return op.carried, err
 }
 
-// partsDatabase reports whether path belongs to a database with a journal, and one of these is not as it was moved.
+// separatesJournal reports whether path belongs to a database with a journal, and one of these is not as it was moved.
 // Then none follows. Each has its own note, and a journal corrupts any version but the one that it was written for.
-func (h movesHost) partsDatabase(path string) bool {
+func (h movesHost) separatesJournal(path string) bool {
 	rc := h.rc
 	database := cmp.Or(rc.backlog.databaseOf(path), path)
 	var hasJournal, differs bool
@@ -234,25 +234,19 @@ func (h movesHost) rename(op *treeOp, from *peer) error {
 func (h movesHost) Publish(plain, stamped []string) {
 	rc := h.rc
 	if len(stamped) > 0 {
-		h.restamp(stamped)
+		// If no stamp can be issued, Retire fails too, and peers keep these versions under the old names.
+		if o, err := rc.begin(merkle.Token{}); err == nil {
+			o.entered()
+			for _, path := range stamped {
+				rc.setSyncedSilently(path, reconcile.Restamp(rc.tree.Get(path), o.by))
+			}
+		}
 	}
 	for _, path := range slices.Sorted(slices.Values(append(plain, stamped...))) {
 		if e := rc.tree.Get(path); e != nil {
 			rc.audit.Published(path, e)
 			rc.sessions.Announce(path, session.Changed, true, nil)
 		}
-	}
-}
-
-func (h movesHost) restamp(paths []string) {
-	rc := h.rc
-	o, err := rc.begin(merkle.Token{})
-	if err != nil { // then Retire fails too, and peers keep what they have under the old names
-		return
-	}
-	o.entered()
-	for _, path := range paths {
-		rc.setSyncedSilently(path, reconcile.Restamp(rc.tree.Get(path), o.by))
 	}
 }
 

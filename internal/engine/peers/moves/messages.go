@@ -69,7 +69,7 @@ func (k *Manager) HandleMove(p *session.Peer, seq uint64, m Move) {
 		p.Ack(seq)
 		return
 	case q == nil:
-		q = &queued{Move: m, came: time.Now()}
+		q = &queued{Move: m, arrived: time.Now()}
 		k.enqueue(q)
 	case q.From != m.From || q.To != m.To: // two moves with one stamp
 		k.Sessions.Send(p, &syncproto.Expand{Seq: seq})
@@ -91,21 +91,21 @@ func (k *Manager) fitsMessage(q *queued) bool {
 // tryMessage is try for a message.
 func (k *Manager) tryMessage(q *queued, prepared func() bool) obstacle {
 	if q.Succeeded || !k.fitsMessage(q) || k.Host.Delays(q.Move) {
-		return itsNote
+		return forNote
 	}
 	plan := reconcile.Follow(q.MoveNote, k.follower())
 	if plan.Verdict != reconcile.Rename {
-		return itsNote
+		return forNote
 	}
 	if err := k.follow(q, plan, prepared()); err != nil {
 		k.Log.Debug("cannot follow the message of a move", "from", q.From, "to", q.To, "cause", err)
-		return itsNote
+		return forNote
 	}
 	if q.Noted && k.Notes.Get(q.Path) == nil {
 		k.unnoted.Put(q.MoveNote)
 		k.unnoted.until = time.Now().Add(noteTime)
 	}
-	return nothing
+	return noObstacle
 }
 
 // unnotedMoves are the messages that were followed, and whose notes are yet to come. Until then nothing shows where
@@ -147,7 +147,7 @@ func (k *Manager) endMessages(now time.Time) {
 		if !q.IsMessage() {
 			continue
 		}
-		q.retry = q.came.Add(noteTime)
+		q.retry = q.arrived.Add(noteTime)
 		if q.Noted && k.Notes.Get(q.Path) == nil && now.Before(q.retry) {
 			k.Loop.WakeIn(q.retry.Sub(now))
 			continue

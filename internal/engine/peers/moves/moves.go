@@ -179,7 +179,7 @@ func (k *Manager) retireCarried() {
 	for _, old := range k.carried {
 		switch {
 		case k.Catalog.Tree.Get(old.Path).Live():
-		case k.isDue(old.Path):
+		case concerns(k.Due, old.Path), k.Due.HasTargetBelow(old.Path):
 			later = append(later, old)
 		default:
 			due = append(due, old)
@@ -188,11 +188,6 @@ func (k *Manager) retireCarried() {
 	if k.carried = later; len(due) > 0 {
 		k.Host.Retire(due)
 	}
-}
-
-// isDue reports whether a queued note moves a path, or moves something to it or into it.
-func (k *Manager) isDue(path string) bool {
-	return concerns(k.Due, path) || k.Due.HasTargetBelow(path)
 }
 
 // Add merges a note into the tree, and announces it to all peers but those that it came from.

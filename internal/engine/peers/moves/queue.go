@@ -32,12 +32,12 @@ type queued struct {
 
 	carried merkle.Vector // a peer has taken the changes up to here to the new name
 
-	came, tried time.Time // tried: for the first time
-	retry       time.Time
-	waitsFor    obstacle
-	asked       bool // its parents are queued
-	successor   successorWait
-	complete    bool // it was followed, and the tree has all that it has moved
+	arrived, tried time.Time // tried: for the first time
+	retry          time.Time
+	waitsFor       obstacle
+	parentsQueued  bool // its parents are queued
+	successor      successorWait
+	complete       bool // it was followed, and the tree has all that it has moved
 }
 
 // A sender is a peer that waits for the answer to its announcement of a note, or to its message.
@@ -61,12 +61,12 @@ func (q *queued) announcers() (peers []*session.Peer) {
 type obstacle uint8
 
 const (
-	nothing obstacle = iota
-	aMoment
-	itsNote // only its message has come
-	itsSuccessor
-	localChanges
-	aProgram // and that is reported
+	noObstacle obstacle = iota
+	forTimer
+	forNote // only its message has come
+	forSuccessor
+	forLocalChanges
+	forProgram // and that is reported
 )
 
 // Announced takes a note that a peer has announced in a.
@@ -83,9 +83,9 @@ func (k *Manager) Announced(p *session.Peer, a *syncproto.Announcement, n *recon
 	}
 	switch {
 	case q == nil:
-		q = &queued{MoveNote: n, Noted: true, came: time.Now()}
+		q = &queued{MoveNote: n, Noted: true, arrived: time.Now()}
 	case q.IsMessage():
-		*q = queued{MoveNote: n, Noted: true, Succeeded: q.Succeeded, came: time.Now(), senders: q.senders}
+		*q = queued{MoveNote: n, Noted: true, Succeeded: q.Succeeded, arrived: time.Now(), senders: q.senders}
 	case n.Withdrawn() && q.Succeeded:
 		q.successor.withdrawal, q.senders = n, append(q.senders, sender{peer: p, seq: a.Seq})
 		return nil
@@ -96,7 +96,7 @@ func (k *Manager) Announced(p *session.Peer, a *syncproto.Announcement, n *recon
 	if a.Vacated {
 		q.carried = q.carried.Join(p.Seen)
 	}
-	if k.isNews(n) {
+	if k.mayNeedFollowing(n) {
 		k.enqueue(q)
 	} else {
 		k.finish(q)
@@ -104,8 +104,8 @@ func (k *Manager) Announced(p *session.Peer, a *syncproto.Announcement, n *recon
 	return nil
 }
 
-// isNews reports whether a note may have to be followed. It is not if the live message has come first.
-func (k *Manager) isNews(n *reconcile.MoveNote) bool {
+// mayNeedFollowing reports whether a note may have to be followed. It is not if the live message has come first.
+func (k *Manager) mayNeedFollowing(n *reconcile.MoveNote) bool {
 	tree := &k.Catalog.Tree
 	return n.Kind == reconcile.Whole && !n.Withdrawn() && tree.Get(n.Path) == nil && !k.Catalog.Expired(n.Entry) && !n.SeenBy(tree.Get(n.From))
 }
@@ -170,12 +170,12 @@ func (k *Manager) ApplyQueued(now time.Time) {
 		for i, n := range due {
 			q := k.queue[n.Path]
 			prepared := func() bool { return k.prepare(due[i:], durable, now) }
-			if behind := max(blocked.at(n.From), blocked.at(n.To)); behind != nothing {
+			if behind := max(blocked.at(n.From), blocked.at(n.To)); behind != noObstacle {
 				q.waitsFor = behind
 			} else {
 				q.waitsFor = k.try(q, prepared, now)
 			}
-			if q.waitsFor == nothing {
+			if q.waitsFor == noObstacle {
 				k.finish(q)
 				k.retireCarried() // before the next note has the state logged
 			} else {
@@ -197,13 +197,13 @@ func (k *Manager) prepare(due []*reconcile.MoveNote, durable map[string]bool, no
 	var likely []*reconcile.MoveNote
 	used := make(names)
 	for _, n := range due {
-		if max(used.at(n.From), used.at(n.To)) != nothing {
+		if max(used.at(n.From), used.at(n.To)) != noObstacle {
 			break
 		}
-		used.add(n.From, aMoment)
-		used.add(n.To, aMoment)
+		used.add(n.From, forTimer)
+		used.add(n.To, forTimer)
 		durable[n.Path] = false
-		if q := k.queue[n.Path]; q != nil && k.isLikely(q, now) {
+		if q := k.queue[n.Path]; q != nil && k.isLikelyReady(q, now) {
 			likely = append(likely, n)
 		}
 	}
@@ -215,9 +215,9 @@ func (k *Manager) prepare(due []*reconcile.MoveNote, durable map[string]bool, no
 	return durable[due[0].Path]
 }
 
-// isLikely reports whether a note will probably be followed in this turn.
-func (k *Manager) isLikely(q *queued, now time.Time) bool {
-	ready := !now.Before(q.retry) && q.waitsFor != aProgram && !q.Succeeded
+// isLikelyReady reports whether a note will probably be followed in this turn.
+func (k *Manager) isLikelyReady(q *queued, now time.Time) bool {
+	ready := !now.Before(q.retry) && q.waitsFor != forProgram && !q.Succeeded
 	return ready && k.Catalog.Tree.Get(q.From).Live() && (!q.IsMessage() || k.fitsMessage(q))
 }
 
@@ -232,14 +232,14 @@ func (k *Manager) try(q *queued, prepared func() bool, now time.Time) obstacle {
 	}
 	if now.Before(k.unnoted.until) && k.unnoted.precedes(q.MoveNote) {
 		k.Loop.WakeIn(k.unnoted.until.Sub(now))
-		return aMoment
+		return forTimer
 	}
 	if k.awaitsSuccessor(q) {
-		return itsSuccessor
+		return forSuccessor
 	}
 	if n := q.successor.withdrawal; n != nil {
 		q.MoveNote = n
-		return nothing
+		return noObstacle
 	}
 	if q.tried.IsZero() {
 		q.tried = now
@@ -247,31 +247,31 @@ func (k *Manager) try(q *queued, prepared func() bool, now time.Time) obstacle {
 	left := maxWait - now.Sub(q.tried)
 	if left > 0 && k.Host.Delays(q.Move) {
 		k.Loop.WakeIn(left)
-		return localChanges
+		return forLocalChanges
 	}
 	plan := reconcile.Follow(q.MoveNote, k.follower())
 	givesWay := plan.Verdict == reconcile.GiveWay
-	switch saved, due := q.came.Add(saveTime), q.came.Add(giveWayTime); {
-	case plan.Loses, givesWay && k.goesOn(q):
+	switch saved, due := q.arrived.Add(saveTime), q.arrived.Add(giveWayTime); {
+	case plan.Loses, givesWay && k.isMovedAgain(q):
 		k.Log.Debug("a later move decides the name", "from", q.From, "to", q.To)
 		k.Host.Drop(q.To)
-		return nothing
+		return noObstacle
 	case plan.Verdict == reconcile.MergeInParts:
 		k.inParts(q, plan.Cause)
-		return nothing
+		return noObstacle
 	case givesWay && k.hasPeerGivenWay(q, plan):
-		return nothing
+		return noObstacle
 	case givesWay && left > 0 && k.Host.Delays(q.from(plan.From)):
 		k.Loop.WakeIn(left)
-		return localChanges
+		return forLocalChanges
 	case givesWay && now.Before(due) && k.Sessions.Peers()[plan.First] != nil:
 		k.Loop.WakeIn(due.Sub(now))
-		return aMoment
-	case len(plan.Parents) > 0 && !q.asked:
+		return forTimer
+	case len(plan.Parents) > 0 && !q.parentsQueued:
 		for _, dir := range plan.Parents {
 			k.Host.MakeParent(dir, q.senders[0].peer)
 		}
-		q.asked = true
+		q.parentsQueued = true
 		return k.retryAt(q, now, now)
 	case now.Before(saved) && k.mayBeMidSave(q, plan):
 		return k.retryAt(q, saved, now)
@@ -283,11 +283,11 @@ func (k *Manager) try(q *queued, prepared func() bool, now time.Time) obstacle {
 	case err != nil:
 		k.inParts(q, err.Error())
 	}
-	return nothing
+	return noObstacle
 }
 
-// goesOn reports whether a later queued note moves the target of q. Giving way to that one saves a move.
-func (k *Manager) goesOn(q *queued) bool {
+// isMovedAgain reports whether a later queued note moves the target of q. Giving way to that one saves a move.
+func (k *Manager) isMovedAgain(q *queued) bool {
 	return slices.ContainsFunc(k.Due.From(q.To), func(n *reconcile.MoveNote) bool { return !n.Exact && reconcile.CompareNotes(q.MoveNote, n) < 0 })
 }
 
@@ -338,7 +338,7 @@ func (k *Manager) inParts(q *queued, cause string) {
 func (k *Manager) retryAt(q *queued, at, now time.Time) obstacle {
 	q.retry = at
 	k.Loop.WakeIn(at.Sub(now))
-	return aMoment
+	return forTimer
 }
 
 // awaitProgram makes a note wait, however long, for the program that keeps its source from being renamed.
@@ -347,9 +347,9 @@ func (k *Manager) awaitProgram(q *queued, plan reconcile.MovePlan, err error, no
 	why.NewName = q.To
 	k.retryAt(q, k.Waits.Note(q.From, q.Entry.Version.Vector, why, now), now)
 	if _, reported := k.Waits.Reported(q.From); reported {
-		return aProgram
+		return forProgram
 	}
-	return aMoment
+	return forTimer
 }
 
 // names has the names of the notes that wait. A directory that leads to one is listed with a slash at its end.
@@ -378,11 +378,11 @@ func (k *Manager) Awaited(path string, e *merkle.Entry) (source string, stalled 
 		return "", false
 	}
 	for n := range k.Due.ToAbove(path) {
-		return n.From, k.queue[n.Path].waitsFor == aProgram
+		return n.From, k.queue[n.Path].waitsFor == forProgram
 	}
 	for n := range k.Due.FromAbove(path) {
 		if n.SeenBy(e) {
-			return n.From, k.queue[n.Path].waitsFor == aProgram
+			return n.From, k.queue[n.Path].waitsFor == forProgram
 		}
 	}
 	return "", false
@@ -393,7 +393,7 @@ func (k *Manager) Work(covers func(string) bool) (w reconcile.Work) {
 	for _, q := range k.queue {
 		switch {
 		case covers != nil && !covers(q.From) && !covers(q.To):
-		case q.waitsFor == aProgram:
+		case q.waitsFor == forProgram:
 			w |= reconcile.Stalled
 		default:
 			return w | reconcile.Receiving | reconcile.Expected
@@ -405,7 +405,7 @@ func (k *Manager) Work(covers func(string) bool) (w reconcile.Work) {
 // AwaitsChanges reports whether a note waits for local changes.
 func (k *Manager) AwaitsChanges() bool {
 	for _, q := range k.queue {
-		if q.waitsFor == localChanges {
+		if q.waitsFor == forLocalChanges {
 			return true
 		}
 	}

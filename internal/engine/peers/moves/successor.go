@@ -72,7 +72,7 @@ func (k *Manager) askForEntries(q *queued) {
 // SuccessorWait returns the wait of a move for its successor, if path is at or below one of its names.
 func (k *Manager) SuccessorWait(path string) (none reconcile.Wait) {
 	for _, n := range k.Due.Sorted() {
-		if q := k.queue[n.Path]; q.waitsFor == itsSuccessor && folder.Below(n.From, n.To)(path) {
+		if q := k.queue[n.Path]; q.waitsFor == forSuccessor && folder.Below(n.From, n.To)(path) {
 			return reconcile.Wait{For: reconcile.ForSuccessor, Path: q.successor.missing}
 		}
 	}
