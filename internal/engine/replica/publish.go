@@ -12,7 +12,12 @@ import (
 	"resonate/merkle"
 )
 
-// publishAll publishes changes as one operation: one stamp.
+// This file has the last stage of publishing: it makes the versions of changes that no longer have to wait, and
+// announces them. publisher.go lists the earlier stages.
+
+// publishAll publishes changes as one operation, under one stamp and the given lock token. The changes of a set go out
+// as one batch, unless they are too many. If no stamp can be reserved, all changes return to the path table and are
+// retried.
 func (pb *publisher) publishAll(out []*change, token merkle.Token) {
 	if len(out) == 0 {
 		return
@@ -40,7 +45,8 @@ func (pb *publisher) publishAll(out []*change, token merkle.Token) {
 		pb.publishEach(out, op)
 	}
 	for _, c := range out {
-		mayBeRenamed := c.renamed || c.attrs == nil && pb.folder.Volume.Positional // there a rename changes the ID
+		// Where a file's ID is its position, a rename changes the ID, so any deletion may be half of a rename.
+		mayBeRenamed := c.renamed || c.attrs == nil && pb.folder.Volume.Positional
 		if mayBeRenamed {
 			pb.unflushed.add(c.path, len(pb.peers) == 0)
 		}
@@ -62,7 +68,8 @@ func publishOrder(a, b *change) int {
 	return strings.Compare(a.path, b.path)
 }
 
-// publishEach publishes changes one by one. It announces a directory that they delete completely as a whole.
+// publishEach publishes changes without a batch. A directory that they delete completely is announced in one message,
+// instead of one for each entry.
 func (pb *publisher) publishEach(out []*change, op operation) {
 	removals, parts := pb.removals(out, op.by)
 	for _, c := range out {
@@ -82,7 +89,7 @@ func (pb *publisher) publishEach(out []*change, op operation) {
 	}
 }
 
-// publish adds a change on disk to the tree, as a version of op.
+// publish makes the version of one change as a part of op, puts it into the tree, and announces it.
 func (pb *publisher) publish(c *change, op operation) {
 	if err := pb.root.At("publish"); err != nil {
 		pb.problem(c.path, "cannot be published: "+err.Error(), "resonate retries automatically")
@@ -90,6 +97,7 @@ func (pb *publisher) publish(c *change, op operation) {
 		pb.loop.WakeIn(time.Second)
 		return
 	}
+	// enterEditedMoves has already put this deletion into the tree.
 	if c.moved {
 		pb.sessions.Announce(c.path, session.Changed, false, nil)
 		return
@@ -98,6 +106,9 @@ func (pb *publisher) publish(c *change, op operation) {
 	if op = pb.rankByLocks(c, op); pb.publishRebased(c, op) {
 		return
 	}
+	// The new version normally builds on old, the synced version. But a peer's version may have arrived while a program
+	// had an earlier one loaded, and that program's save must not count as its successor: see publish_stalesave.go. So
+	// synced is what the new version builds on, and is nil if that is not known.
 	old := pb.tree.Get(c.path)
 	synced, unseen := old, pb.isConcurrentSave(c)
 	var opened *merkle.Entry
@@ -105,8 +116,9 @@ func (pb *publisher) publish(c *change, op operation) {
 		opened, _ = pb.staleSaveBase(c)
 		pb.editors.SavedUnseen(c.path)
 	}
-	// A gap in its version lets a stale save keep the name, and has the synced content's holders make the copy. Only
-	// this node may have had the result of its own merge, so that is replaced like a version that was not here.
+	// A stale save keeps the name. Its version gets a gap, which says that it has not seen old, so the nodes that still
+	// have old's content make the conflict copy. But if old is this node's own merge, no other node may have it yet. It
+	// is then handled like an unseen version: it is queued as incoming, and meets the save as a conflict here.
 	madeOn, stale := pb.isStale(c)
 	if stale = stale && !unseen; stale {
 		pb.editors.NoteLoaded(c.path)
@@ -119,7 +131,8 @@ func (pb *publisher) publish(c *change, op operation) {
 		pb.backlog.enqueue(&incoming{path: c.path, theirs: synced})
 		synced = nil
 	}
-	if opened != nil && (c.attrs == nil || opened.Content != c.attrs.Content) { // on that version, it can be merged like any other edit
+	// The program is known to have loaded the version opened. An edit on that version can be merged like any other.
+	if opened != nil && (c.attrs == nil || opened.Content != c.attrs.Content) {
 		// It needs a gap only if its vector would claim the content of old.
 		origin := old.Version.Origin()
 		synced, unseen = opened, origin.Node == pb.self || opened.Version.Vector.Of(origin.Node) >= origin.Stamp
@@ -137,7 +150,9 @@ func (pb *publisher) publish(c *change, op operation) {
 		pb.recordAsFound(c)
 	}
 	if e == nil {
-		if c.movedHere { // its edit has come to nothing, as when the mtime has only lost its fraction
+		// The edit has turned out to change nothing, as when the mtime has only lost its fraction. The peers still need
+		// the new name.
+		if c.movedHere {
 			pb.sessions.Announce(c.path, session.Changed, false, nil)
 		}
 		return
@@ -149,7 +164,7 @@ func (pb *publisher) publish(c *change, op operation) {
 	from.Log, from.FirstLog = pb.checkpoints.OwnLog(c.path, old)
 	e = op.version(e, from)
 	if stale {
-		synced = nil // it is no base for a merge
+		synced = nil // The save has not seen that version, so it is no merge base.
 	}
 	op.commit(newVersion{path: c.path, entry: e, base: synced, data: c.data})
 	if stale {
@@ -163,7 +178,8 @@ func (pb *publisher) publish(c *change, op operation) {
 	}
 }
 
-// publishBatch publishes changes that peers must apply together.
+// publishBatch publishes changes that peers must apply together. Earlier announcements of the same paths that still
+// wait in a peer's queue are moved into the batch, so that the peer gets no part of it separately.
 func (pb *publisher) publishBatch(out []*change, op operation) {
 	queued := make(map[*peer][]string)
 	paths := make([]string, len(out))
@@ -185,7 +201,8 @@ func (pb *publisher) publishBatch(out []*change, op operation) {
 	})
 }
 
-// approve publishes held changes: those at and below the given paths, or all that are not being reverted.
+// approve publishes held changes because the user has approved them: those at and below the given paths, or without
+// paths all that are not being reverted. It returns the number of approved changes.
 func (pb *publisher) approve(paths []string) (n int, err error) {
 	if pb.o.guest {
 		return 0, errGuestApproves
@@ -199,7 +216,8 @@ func (pb *publisher) approve(paths []string) (n int, err error) {
 	}
 	approved := make(map[*change]bool)
 	for path := range chosen {
-		if pb.at(path).held.ofCopy() { // the user was told that it may be older, so it is no stale save
+		// The user knows that the file may be older, and has chosen it. So it must not count as a stale save.
+		if pb.at(path).held.ofCopy() {
 			pb.editors.Chosen(path)
 		}
 		approved[pb.approvals.release(path)] = true

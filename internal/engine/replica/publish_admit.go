@@ -10,31 +10,40 @@ import (
 	"resonate/merkle"
 )
 
-// This file decides whether the locks let something be published now, and under which token.
+// This file decides whether the locks allow a publication now, and under which fencing token. It only uses locks that
+// this node already has. publish_locks.go requests the missing ones, and publisher.go lists all stages.
 
-// An admission is a kind of publication. It says which locks are needed, and what happens if one is missing.
+// An admission is a kind of publication. It determines which locks are needed, and what happens if one is missing.
 type admission uint8
 
 const (
-	forChange admission = iota // of one path, whose next step is reconcile.DoTakeLock
-	forTrees                   // directories with all below them; else they are published path by path
-	forMove                    // from the first path to the second; it goes without locks if the deletion would
-	forMount                   // like forMove, under a mount's Hold, which has no lock if the leader or holder is away
+	// forChange is for one path whose next step is reconcile.DoTakeLock.
+	forChange admission = iota
+	// forTrees is for directories with everything below them. If it is refused, they are published path by path.
+	forTrees
+	// forMove is for a move from the first path to the second. It needs no locks if the deletion of the first path
+	// would need none.
+	forMove
+	// forMount is for a move under a PathLock of the mount. That has no lock if the leader or the holder is away, so
+	// missing locks are tolerated unless the partition policy is ReadOnly.
+	forMount
 )
 
-// A lockProof is the right to publish. Its owner passes uses to publishlock.EndUses afterwards.
+// A lockProof shows that this node may publish. After publishing, its owner must pass uses to publishlock's EndUses, or
+// the delegations could never be recalled.
 type lockProof struct {
-	token merkle.Token    // the highest of its locks; zero: it has none
-	uses  []locking.Scope // the delegations that cannot be recalled meanwhile
+	token merkle.Token    // the highest token of the locks; zero: there is no lock
+	uses  []locking.Scope // the delegations in use, which cannot be recalled until EndUses
 }
 
 func (t *lockProof) add(other lockProof) {
 	t.token, t.uses = mountlock.Higher(t.token, other.token), append(t.uses, other.uses...)
 }
 
-// admit uses the locks that this node has for paths. It requests none. If ok is false, the ticket is empty.
+// admit reports whether the locks allow publishing paths now, and marks those locks as in use. It requests no lock. If
+// ok is false, the proof is empty. It is also empty if the publication may go ahead without locks.
 func (pb *publisher) admit(kind admission, paths ...string) (t lockProof, ok bool) {
-	state := pb.publishLocks.LastState() // a round of changes has just asked for it
+	state := pb.publishLocks.LastState() // publishAmong has just refreshed the state.
 	if kind != forChange {
 		state = pb.publishLocks.State(time.Now())
 	}
@@ -64,7 +73,8 @@ func (pb *publisher) admit(kind admission, paths ...string) (t lockProof, ok boo
 	return t, true
 }
 
-// useLock uses the lock on s that was asked for with path: the mount's, a permit or a delegation.
+// useLock uses this node's lock on the scope s, and reports whether there is one. That may be a lock of the mount, a
+// lock that was requested for the change at path, or a delegation.
 func (pb *publisher) useLock(s locking.Scope, path string) (t lockProof, had bool) {
 	if token, inMount, ready := pb.mountLocks.TokenFor(s, path); inMount {
 		return lockProof{token: token}, ready
@@ -76,7 +86,7 @@ func (pb *publisher) useLock(s locking.Scope, path string) (t lockProof, had boo
 	return lockProof{token: token}, had
 }
 
-// movedScopes returns the scopes that a move has to lock.
+// movedScopes returns the two scopes that a move has to lock: the names of a file, or the subtrees of a directory.
 func (pb *publisher) movedScopes(from, to string) []locking.Scope {
 	if e := pb.tree.Get(from); e.Live() && !e.IsDir() {
 		return []locking.Scope{onePath(from), onePath(to)}

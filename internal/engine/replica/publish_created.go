@@ -9,10 +9,16 @@ import (
 	"resonate/pkg/appfiles"
 )
 
-// This file gathers the evidence for merkle.Version.Created. internal/reconcile/created.go has the rules that use it.
+// A file may be an edit of the last file of its name, or a new file that only reuses the name, as when a scanner calls
+// each document scan.pdf. The difference matters if a peer has renamed the earlier file meanwhile: an edit follows that
+// rename, and a new file must not. Version vectors look the same in both cases, so a version records in
+// merkle.Version.Created when its file was created.
+//
+// This file sets that field, from inodes, birth times and a comparison of contents. reconcile/created.go has the rules
+// that read it.
 
-// withCreation sets the creation of e, the new version of c, which may be nil. synced is the previous version, or nil.
-// replaced says that the path has another inode than that.
+// withCreation returns e, the new version of c, with Version.Created set if c is or may be a new file. e may be nil.
+// synced is the previous version, or nil. replaced is true if the file on disk is not the recorded one.
 func (pb *publisher) withCreation(c *change, e, synced *merkle.Entry, replaced bool) *merkle.Entry {
 	if e == nil || c.cause != reconcile.Edited {
 		return e
@@ -20,7 +26,8 @@ func (pb *publisher) withCreation(c *change, e, synced *merkle.Entry, replaced b
 	v := e.Version
 	now := merkle.Creation{Node: v.Author, Stamp: v.Stamp}
 	switch {
-	case synced == nil: // the creation costs memory, and most new files do not need it
+	case synced == nil:
+		// The field costs memory, and a file without a previous version rarely needs it.
 		if e.Kind == merkle.File && (e.Size == 0 || pb.notes.MayLackNotes()) {
 			v.Created = now
 		}
@@ -38,7 +45,8 @@ func (pb *publisher) withCreation(c *change, e, synced *merkle.Entry, replaced b
 	return e.WithVersion(v)
 }
 
-// reusesName reports whether what is on disk at the path of a tombstone is new there, and no save of what has left.
+// reusesName reports whether the file at path, where the tree has a tombstone, is a new file. The alternative is an
+// editor's save, which renames the old file to a backup name and then writes the path again.
 func (pb *publisher) reusesName(path string, tombstone *merkle.Entry) bool {
 	return pb.notes.IsReuse(path, tombstone, func() int64 {
 		born, _ := pb.root.BirthTime(path) // 0 if the disk cannot tell
@@ -46,16 +54,18 @@ func (pb *publisher) reusesName(path string, tombstone *merkle.Entry) bool {
 	})
 }
 
-// stemsFromSynced reports whether the new file c, which was renamed from the path of the deletion gone, stems from the
-// synced version of that. It may be another file that had taken the name, or a save that has not seen that version.
+// stemsFromSynced reports whether the file of c, which was renamed from the path of the deletion gone, derives from the
+// synced version of that path. It does not if it is an unrelated file that had taken the old name, or a save that has
+// not seen the synced version.
 func (pb *publisher) stemsFromSynced(gone, c *change) bool {
 	recorded := pb.catalog.CurrentDisk(gone.path)
 	same := pb.folder.Same(recorded, c.path, c.disk).Or(recorded.Inode == c.disk.Inode)
 	return !pb.isConcurrentSave(gone) && (same || !pb.looksUnrelated(c, gone.path, pb.tree.Get(gone.path)))
 }
 
-// mayBeAnotherFile reports whether the file of a change may be no edit of the synced one, as when a scanner or a game
-// uses a name again. An edit may well change all of one of git's files, or the only block of a database.
+// mayBeAnotherFile reports whether the file of c may be a different file with the same name, and no edit of synced.
+// inPlace is true if it has kept its inode. Git's files and databases that were written in place always count as
+// edited, because an ordinary write may change all of their content.
 func (pb *publisher) mayBeAnotherFile(c *change, synced *merkle.Entry, inPlace bool) bool {
 	if !pb.looksUnrelated(c, c.path, synced) {
 		return false
@@ -67,13 +77,15 @@ func (pb *publisher) mayBeAnotherFile(c *change, synced *merkle.Entry, inPlace b
 // maxComparedText is the size up to which a changed text is read again, to compare it with its synced version.
 const maxComparedText = 1 << 20
 
-// looksUnrelated reports whether the file of a change is not known to keep at least half of the synced one of a path.
+// looksUnrelated reports whether the file of c may have lost more than half of synced, the version of path. It compares
+// blocks first, and then texts if the old text is stored as a merge base. Without evidence that half is kept, the file
+// looks unrelated.
 func (pb *publisher) looksUnrelated(c *change, path string, synced *merkle.Entry) bool {
 	if synced.Kind != merkle.File || c.attrs.Kind != merkle.File || synced.Size == 0 || synced.Content == c.attrs.Content {
 		return false
 	}
 	if int64(len(c.data)) > synced.Size && merkle.BlocksIn(c.data[:synced.Size]).Root() == synced.Content {
-		return false // it was appended to
+		return false // The change only appends.
 	}
 	var blocks merkle.BlockList
 	if c.data == nil || synced.Size > merkle.MinBlock {
@@ -84,7 +96,7 @@ func (pb *publisher) looksUnrelated(c *change, path string, synced *merkle.Entry
 	if before, err := pb.bases.Stored(synced.Content); err == nil {
 		after := c.data
 		if after == nil && c.attrs.Size <= maxComparedText {
-			after, _ = pb.bases.ReadText(c.path, c.attrs.Content, c.attrs.Size) // nil if it has changed again
+			after, _ = pb.bases.ReadText(c.path, c.attrs.Content, c.attrs.Size) // It is nil if the file has changed again.
 		}
 		return !moves.KeepsHalfOfText(before, after)
 	}
@@ -97,19 +109,20 @@ func (pb *publisher) looksUnrelated(c *change, path string, synced *merkle.Entry
 	return !pb.editors.BeginsWith(c.path, blocks)
 }
 
-// moveReusesName reports whether a move that is about to enter the tree gives the name of a deleted file to a new one,
-// as at the end of a download.
+// moveReusesName reports whether a move gives the name of a deleted file to a new file, as a browser does at the end of
+// a download. It must be called before the move enters the tree.
 func (pb *publisher) moveReusesName(op *treeOp) bool {
 	target := pb.tree.Get(op.to)
 	return target != nil && !target.Live() && pb.tree.Kind(op.from) == merkle.File && moves.LeavesNote(op.from, op.to) &&
 		pb.reusesName(op.to, target)
 }
 
-// publishCreation publishes the creation of such a file. That takes another version, because peers derive the one
-// of the move. It has no token, so that an edit which follows the move wins.
+// publishCreation marks the target of a move as a new file, after moveReusesName has reported that. This takes a second
+// version, because each peer derives the version of the move by itself. The second version has no token, so that a
+// peer's edit which follows the move wins against it.
 func (pb *publisher) publishCreation(move *treeOp) {
 	op, err := pb.begin(merkle.Token{})
-	if err != nil { // the file then counts as an edit
+	if err != nil { // The file then counts as an edit.
 		return
 	}
 	moved := pb.tree.Get(move.to)
@@ -120,8 +133,9 @@ func (pb *publisher) publishCreation(move *treeOp) {
 	pb.setSynced(move.to, op.after(moved, e.WithVersion(v)), nil)
 }
 
-// publishLaterDirs publishes the creation of each directory that has taken the name of another without a deletion in
-// between. Peers would otherwise see only other contents, and a device that was given the old one would get those.
+// publishLaterDirs publishes a version with a new creation for each directory that has replaced another one of the same
+// name, without a published deletion in between. Peers would otherwise take it for the old directory with other
+// contents, and a device that was given access to the old directory would get the new one.
 func (pb *publisher) publishLaterDirs() {
 	if len(pb.scanner.laterDirs) == 0 || !pb.catalog.Scanned() || pb.review.Open() {
 		return
@@ -147,8 +161,8 @@ func (pb *publisher) publishLaterDirs() {
 	})
 }
 
-// withReplacement notes in e, the new version of c, whether the file was replaced or created. synced is the previous
-// version, or nil.
+// withReplacement returns e, the new version of c, marked with whether the file was replaced or newly created. synced
+// is the previous version, or nil.
 func (pb *publisher) withReplacement(c *change, e, synced *merkle.Entry) *merkle.Entry {
 	recorded := pb.catalog.CurrentDisk(c.path)
 	sameID := recorded.Inode == c.disk.Inode

@@ -6,12 +6,16 @@ import (
 	"resonate/merkle"
 )
 
-// A file that is saved and renamed in one go, as by a refactoring or at the end of a download, cannot be announced as
-// a move: peers would show its old content under the new name. So it waits as a deletion and a new file, which the
-// guard judges like any others. When the two are published, the move is made in the tree, with an edited note, and the
-// new file becomes an edit. Peers get the result in one batch, and only one that has changed the file follows the note.
+// A file may be edited and renamed at once, as by a refactoring or at the end of a download. That cannot be announced
+// as a plain move, because peers would show the old content under the new name. So it is kept as a deletion and a new
+// file in one set (publish_set.go), which pass the burst check like any other changes.
+//
+// Just before the set is published, this node makes the move in its tree, and leaves a note that is marked as edited.
+// The new file thereby becomes an edit of the moved one. Peers get both names in one batch. Only a peer that has
+// changed the file itself follows the note, to take its change to the new name.
 
-// enterEditedMoves makes those moves among the changes of a set. It returns the changes that are left to publish.
+// enterEditedMoves finds the files in a set that were both edited and renamed, and moves them in the tree. It first
+// publishes the new directories that their new names need, and returns the set without those.
 func (pb *publisher) enterEditedMoves(set []*change, token merkle.Token) []*change {
 	if !slices.ContainsFunc(set, func(c *change) bool { return c.newName != "" }) {
 		return set
@@ -50,7 +54,8 @@ func (pb *publisher) enterEditedMoves(set []*change, token merkle.Token) []*chan
 	return set
 }
 
-// isEditedMove reports whether the new file c is a later state of the file that is gone, and may be moved in the tree.
+// isEditedMove reports whether the new file c is an edited state of the file whose deletion is gone, and whether the
+// tree allows the move.
 func (pb *publisher) isEditedMove(gone, c *change) bool {
 	e := pb.tree.Get(gone.path)
 	if !e.Live() || e.Kind != merkle.File || c.attrs.Kind != merkle.File || pb.catalog.CurrentDisk(gone.path).Kind != merkle.File {

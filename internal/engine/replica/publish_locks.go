@@ -11,12 +11,13 @@ import (
 	"resonate/merkle"
 )
 
-// This file connects package publishlock to the changes. A change may also have its lock from a PathLock of the mount,
-// or wait for a command that runs under a lock.
+// This file connects the pending changes to package publishlock, which requests and keeps their locks. It also ranks a
+// change against the versions made under explicit locks. publisher.go lists all stages of publishing.
 
 func onePath(path string) locking.Scope { return locking.Scope{Kind: locking.OnePath, Path: path} }
 
-// askLocks requests the locks of several changes with one request.
+// askLocks requests the locks of several changes in one request. If the leader of the voters is absent, it lets the
+// changes be published without locks instead.
 func (pb *publisher) askLocks(need []*change, now time.Time) {
 	if len(need) == 0 {
 		return
@@ -35,7 +36,8 @@ func (pb *publisher) askLocks(need []*change, now time.Time) {
 	pb.publishLocks.Ask(paths, now)
 }
 
-// A publishLocksHost is the publisher as package publishlock needs it. See also publish_refused.go and publish_undo.go.
+// A publishLocksHost implements publishlock.Host. Its methods for refused locks are in publish_refused.go and
+// publish_undo.go.
 type publishLocksHost struct{ pb *publisher }
 
 func (h publishLocksHost) SharesLocks() bool    { return h.pb.sharesLocks() }
@@ -69,9 +71,10 @@ func (h publishLocksHost) Waive(covers func(string) bool) {
 	}
 }
 
-// rankByLocks returns the operation under which a change is published, so that the holder of an explicit lock keeps the
-// name. The holder's own change has the flag Locked, and the lock's token even while this node is cut off. Any other
-// change that has not seen such a version gets no token, though it has its lock by now: it was made during that lock.
+// rankByLocks adjusts the token of op for one change, so that the holder of an explicit lock wins any conflict of the
+// file. The holder's own change gets the flag Locked, and gets the lock's token even while this node is cut off.
+// Another node's change that has not seen the holder's version gets no token. It was made while the holder had the file
+// locked, and the later token under which it is published would let it win.
 func (pb *publisher) rankByLocks(c *change, op operation) operation {
 	if c.attrs == nil || c.attrs.Kind == merkle.Dir || c.cause != reconcile.Edited {
 		return op
@@ -87,11 +90,12 @@ func (pb *publisher) rankByLocks(c *change, op operation) operation {
 	return op
 }
 
-// missedHoldersSave reports whether c would displace a version that another node has made under an explicit lock.
+// missedHoldersSave reports whether a version that another node has made under an explicit lock is queued at the path
+// of c, and c neither has seen it nor is combined with it.
 func (pb *publisher) missedHoldersSave(c *change) bool {
 	p := pb.at(c.path)
 	if b := p.rebase; b != nil && b.c == c && b.outcome != reconcile.AsFound && b.outcome != reconcile.Beside {
-		return false // the two are combined
+		return false // The rebase combines c with the incoming version.
 	}
 	return slices.ContainsFunc(p.incoming, func(in *incoming) bool {
 		v := in.theirs.Version

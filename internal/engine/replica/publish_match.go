@@ -11,10 +11,23 @@ import (
 	"resonate/watcher"
 )
 
-// This file decides how each pair of the matcher is published: as a move (publish_movewait.go), or as the changes of
-// its two names (publish_set.go).
+// A user's rename should stay a rename on the peers: they then transfer nothing, and their concurrent edits follow the
+// file. But the scanner sees only that one name is gone and another is new. Package renames pairs the two names by
+// inode, and this file gives each pair a route:
+//
+//	Undecided  The pair is new, or is inside a directory whose move still waits.
+//	AsMove     The pair waits to be published as one operation (publish_movewait.go). It ends with one of
+//	           the routes below.
+//	Published  The move is in the tree (publish_movecommit.go).
+//	Apart      The two names are published as a deletion and a creation. Those of a file form a set
+//	           (publish_set.go). Pairs inside a directory get their own routes.
+//	InParts    The same as Apart, but the pairs inside a directory are not published as moves either.
+//
+// A pair becomes a move only if peers may show the synced content under the new name, and if the conditions in
+// publish_move.go hold. Until then, a name may have a provisional change: a stand-in for which no file is read.
 
-// matchRenames gives the new pairs their routes. What has waited for that is scanned, which may give further pairs.
+// matchRenames gives each undecided pair its route. It then scans the paths that have waited for those decisions, and
+// repeats, because that scan may find further pairs.
 func (pb *publisher) matchRenames() {
 	for more := true; more; {
 		pb.approvals.triageFound()
@@ -36,7 +49,7 @@ func (pb *publisher) matchRenames() {
 	}
 }
 
-// route decides how a pair is published, unless it is a part of a move that waits.
+// route decides how a pair is published. A pair inside a directory whose move still waits stays undecided.
 func (pb *publisher) route(p *renames.Pair) {
 	outer := pb.renames.Enclosing(p)
 	if outer.MayMove() {
@@ -65,10 +78,12 @@ func (pb *publisher) route(p *renames.Pair) {
 		pb.forceRehash(p.From)
 	}
 	keeps, proven := pb.keepsContent(p)
-	if proven { // the file need not be read after the move, although the rename has changed its ctime
+	// The rename has changed the ctime. Recording the new one saves reading the file after the move.
+	if proven {
 		pb.catalog.Record(p.From).CTime = pb.at(p.To).change.ctime
 	}
-	awaitsName := pb.backlog.provisionalDirAt(p.To) != "" // a move may yet free its new name, or bring its directory
+	// Another move may still free the new name, or bring the directory that it is in.
+	awaitsName := pb.backlog.provisionalDirAt(p.To) != ""
 	if keeps && !pb.leftWithSelection(p.From) && (awaitsName || pb.isMovable(p)) {
 		pb.renames.SetRoute(p, renames.AsMove)
 		return
@@ -79,16 +94,17 @@ func (pb *publisher) route(p *renames.Pair) {
 	}
 }
 
-// mayHideWrite reports whether the unread file of a pair has another ctime, and no event tells that it was only
-// renamed.
+// mayHideWrite reports whether the file of a pair may have been written as well as renamed, although its size and mtime
+// are unchanged. That is so if it is unread and has a new ctime, and no event of its own shows that the rename alone
+// caused the new ctime.
 func (pb *publisher) mayHideWrite(p *renames.Pair) bool {
 	gone, at := pb.at(p.From).change, pb.at(p.To)
 	unread := p.Kind == merkle.File && !p.Edited && at.is(provisional)
 	return unread && (gone.early || gone.withTree) && pb.catalog.Record(p.From).CTime != at.change.ctime
 }
 
-// keepsContent reports whether peers may show the synced content of a pair under its new name. proven says that its
-// unread file surely has that content.
+// keepsContent reports whether peers may show the synced content of a pair under its new name. proven is true if the
+// file is known to have that content, so that it need not be hashed after the move.
 func (pb *publisher) keepsContent(p *renames.Pair) (keeps, proven bool) {
 	e, at := pb.tree.Get(p.From), pb.at(p.To)
 	switch {
@@ -97,14 +113,18 @@ func (pb *publisher) keepsContent(p *renames.Pair) (keeps, proven bool) {
 	case p.Kind == merkle.Symlink:
 		target, err := pb.root.Readlink(p.To)
 		return err == nil && target == e.Target && !p.Edited, false
-	case p.Edited: // while the daemon runs, see publish_editedmove.go
+	case p.Edited:
+		// Only the first scan publishes an edited file as a move, followed by the edit. For edits that are found later,
+		// see publish_editedmove.go.
 		return p.Trigger == changecheck.ByScan && pb.review.Open() && p.Same == samefile.Yes, false
-	case !at.is(provisional): // it was found before its old name was missed, and is read anyway
+	case !at.is(provisional):
+		// The new name was found before the old one was missed, so the file is hashed anyway.
 		if at.is(beingRead) {
 			return p.Same == samefile.Yes, false
 		}
 		return at.change != nil && at.change.sameContentAs(&change{attrs: &e.Attributes}), false
-	case p.Same == samefile.Yes && pb.catalog.Record(p.From).CTime > 0: // nothing suggests a write
+	case p.Same == samefile.Yes && pb.catalog.Record(p.From).CTime > 0:
+		// The file is certainly the same, and its size and mtime are unchanged.
 		return true, true
 	case e.Size > readBytes:
 		return p.Same.Or(cmp.Or(at.change.provisional.most, watcher.Content) < watcher.Content), false
@@ -113,8 +133,9 @@ func (pb *publisher) keepsContent(p *renames.Pair) (keeps, proven bool) {
 	return same, same
 }
 
-// leftWithSelection reports whether a path has gone with a directory that is only partly selected, and so cannot move
-// as a whole. It is published together with the new directory, by which the peers' selections recognise the rename.
+// leftWithSelection reports whether path has disappeared with a directory that is only partly selected, and therefore
+// cannot move as a whole. The path must then not become a move of its own. It is published together with the new
+// directory, which is how the peers' selections recognise the rename.
 func (pb *publisher) leftWithSelection(path string) bool {
 	for dir := dirOf(path); pb.paths.foundGone(dir) && pb.renames.Leaving(dir) == nil; dir = dirOf(dir) {
 		if pb.rules.Selection().Names(dir) {
@@ -124,7 +145,9 @@ func (pb *publisher) leftWithSelection(path string) bool {
 	return false
 }
 
-// explainOrigins asks the watcher for the events that may show where inodes have gone.
+// explainOrigins finds out whether missing files were deleted or renamed. The event of a new name may come later than
+// that of the old one. So it has the watcher deliver all pending events, in the background, and then tells the matcher
+// that the inodes which were missing before that call need not wait any longer.
 func (pb *publisher) explainOrigins() {
 	if pb.syncingWatcher {
 		return

@@ -10,10 +10,11 @@ import (
 	"resonate/merkle"
 )
 
-// This file has the conditions for publishing a rename as one operation.
+// This file has the conditions for publishing a rename as a move, which is one operation. publish_match.go explains the
+// whole way of a rename.
 
-// isMovable reports whether the disk and the tree still allow a pair to be published as a move. Its file may have been
-// written to, if the disk proves that it is the same.
+// isMovable reports whether the disk and the tree still allow a pair to be published as a move. The file may have been
+// written since, but only if the file system proves that it is the same file, and not a new one with a reused inode.
 func (pb *publisher) isMovable(p *renames.Pair) bool {
 	now, err := pb.root.Lstat(p.To)
 	if err != nil || !pb.hasLeftName(p) || now.Inode != p.Inode || !pb.mayMove(p.From, p.To) {
@@ -27,15 +28,16 @@ func (pb *publisher) isMovable(p *renames.Pair) bool {
 	return pb.folder.Same(was, p.To, folder.DiskOf(now)).Or(alike)
 }
 
-// hasLeftName reports whether the old name of a pair is synced, and waits to be published as deleted or replaced.
+// hasLeftName reports whether the pair's file or directory is still recorded and synced under its old name, and a
+// pending change says that it is gone from there.
 func (pb *publisher) hasLeftName(p *renames.Pair) bool {
 	was := pb.catalog.CurrentDisk(p.From)
 	synced := was.Inode == p.Inode && was.Kind == p.Kind && pb.tree.Kind(p.From) == p.Kind
 	return synced && (pb.paths.foundGone(p.From) || pb.at(p.From).is(provisional))
 }
 
-// publishMove publishes a move as one operation. It returns false if it lacks locks, or if the directory of its
-// target is not published.
+// publishMove publishes a move as one operation. It returns false if locks are missing, or if the directory of the
+// target is not published yet.
 func (pb *publisher) publishMove(from, to string) bool {
 	if pb.precedingDir(to) != "" || pb.belowFile(to) {
 		return false
@@ -49,12 +51,14 @@ func (pb *publisher) publishMove(from, to string) bool {
 	return true
 }
 
-// mayMove reports whether what is synced at from can be moved to to in the tree.
+// mayMove reports whether the synced subtree at from may be moved to the path to in the tree. Neither path may contain
+// the other, the target must be free, and no part of the subtree may be ignored there.
 func (pb *publisher) mayMove(from, to string) bool {
 	switch d := pb.catalog.CurrentDisk(from); {
 	case folder.Below(from)(to), folder.Below(to)(from), !pb.allows(sendMove, from, to):
 		return false
-	case isGitPointer(to): // it would pass its objects
+	case isGitPointer(to):
+		// As a move, a git ref would overtake the objects that it refers to.
 		return false
 	case pb.catalog.CurrentDisk(to).Kind != 0 || pb.tree.Get(to).Live() || pb.tree.HasLive(to):
 		return false
@@ -64,10 +68,13 @@ func (pb *publisher) mayMove(from, to string) bool {
 	return !pb.receivesAt(to)
 }
 
-// receivesAt reports whether versions are on their way to the target of a move. Those that wait for a note do not
-// count: a peer has made the same move, and its note waits for this one. Nor do those that are meant for a directory
-// which this node has moved away from there, or from above, nor deletions: a peer that follows a move sends them, and
-// the move may be taken back meanwhile.
+// receivesAt reports whether incoming versions at or below to keep it from being the target of a move. These do not
+// count, unless work on them has begun:
+//
+//   - Deletions. A peer that follows a move sends them, and the user may have renamed the file back since.
+//   - Versions for the contents of a directory that this node has moved away from to, or from above it.
+//   - A peer's versions that wait for a queued note. The peer has made the same move, and its note waits for
+//     this node's move, so counting them would be a deadlock.
 func (pb *publisher) receivesAt(to string) bool {
 	covers, earlier := folder.Below(to), slices.Collect(pb.notes.Notes.FromAbove(to))
 	return pb.paths.anyIncoming(func(in *incoming) bool {

@@ -7,17 +7,22 @@ import (
 	"slices"
 )
 
-// A power loss can undo a user's rename after it was published. That is harmless if a peer has applied all of it, so
-// a live rename needs no flush. But a peer that gets the entries one by one may apply only the deletion, and send that
-// back to a disk which has the file under its old name. So renames are flushed before a peer can get them in parts.
+// This file makes local renames durable when that is needed. A user's rename is not flushed to disk, so a power loss
+// can undo it after it was published. That is harmless if a peer has applied the whole rename, so a move that a
+// connected peer repeats needs no flush.
+//
+// A peer that gets the entries one by one may have applied only the deletion of the old name. It would send that
+// deletion back to this disk, where the file has its old name again, and no folder would have the file. So renames are
+// flushed before a peer can get them in parts.
 
-// unflushedRenames are the published renames that may not be durable.
+// unflushedRenames tracks the published renames that may not be durable yet.
 type unflushedRenames struct {
 	dirs map[string]bool
-	late bool // one was made while no peer was connected
+	// late is true if a rename was published while no peer was connected, or was found by a scan.
+	late bool
 }
 
-// add notes a name of a rename: the new one, if that is known.
+// add records a rename by one of its names, which should be the new one if that is known.
 func (u *unflushedRenames) add(path string, late bool) {
 	if u.dirs == nil {
 		u.dirs = make(map[string]bool)
@@ -25,7 +30,7 @@ func (u *unflushedRenames) add(path string, late bool) {
 	u.dirs[cmp.Or(dirOf(path), ".")], u.late = true, u.late || late
 }
 
-// flushRenames makes them durable.
+// flushRenames logs this node's new state and flushes the directories of all unflushed renames.
 func (pb *publisher) flushRenames() {
 	if len(pb.unflushed.dirs) == 0 {
 		return
@@ -37,8 +42,9 @@ func (pb *publisher) flushRenames() {
 	pb.unflushed = unflushedRenames{}
 }
 
-// flushLateRenames makes late renames durable before a peer hears of them at all. After a power loss this node would
-// publish a move again under a new stamp, which the changes that have followed it have not seen.
+// flushLateRenames flushes the late renames as soon as a peer is connected, before it hears of them. After a power loss
+// this node would otherwise publish the same move again under a new stamp, which the peer's changes that followed the
+// first move have not seen. A commit of the index makes all renames durable, so it clears the list.
 func (pb *publisher) flushLateRenames() {
 	if committed := pb.catalog.DirtyCount() == 0 && !pb.catalog.Committing(); committed {
 		pb.unflushed = unflushedRenames{}

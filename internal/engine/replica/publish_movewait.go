@@ -12,15 +12,19 @@ import (
 	"resonate/merkle"
 )
 
-// A move may have to wait: for the lock service, for its locks, or for its new directory. The
-// changes below both of its names wait with it, and the files that it has taken along are not read. When it ends, as
-// one operation or not, its target is examined again.
+// This file publishes the pairs that have the route AsMove (see publish_match.go). A move may first have to wait for
+// the lock service, for its locks, for the directory of its target, or for another move that frees the target. The
+// changes below both of its names wait with it, and the moved files are not read.
+//
+// A move that cannot be published as one operation falls back to deletions and creations. Either way, its target is
+// scanned afterwards, which finds what the user has changed there meanwhile.
 
-// maxMoveWait is how long a move waits for other changes. These may in turn wait for its parts, as in a repository.
+// maxMoveWait is how long a move waits for other changes before it is published in parts. The timeout breaks a
+// deadlock: those changes may in turn wait for paths of the move, as in a git repository.
 const maxMoveWait = 10 * time.Second
 
-// successorTime is how long the move of a directory waits to see whether something takes over its name. A script does
-// that with its next command. Peers then keep the old directory until the new one has arrived.
+// successorTime is how long the move of a directory waits to see whether another entry takes over its old name, as with
+// "mv site old; mv new site". Peers then keep the old directory until the new one has arrived.
 const successorTime = 100 * time.Millisecond
 
 // A moveOutcome is the result of an attempt to publish a move.
@@ -28,10 +32,10 @@ type moveOutcome int
 
 const (
 	moveWaits     moveOutcome = iota
-	moveLacksLock             // which it has not requested yet
+	moveLacksLock             // the move needs locks that it has not requested yet
 	movePublished
-	moveOutdated // the disk or the tree has changed, and its target may be that of another move
-	moveInParts  // its deletions and creations are published, each under its own lock
+	moveOutdated // the disk or the tree has changed; the target may belong to another move now
+	moveInParts  // the deletions and creations are published instead, each under its own lock
 )
 
 // publishReadyMoves publishes the moves that need not wait any more.
@@ -43,9 +47,10 @@ func (pb *publisher) publishReadyMoves(now time.Time) {
 	pb.publishParents(moves...)
 	var ended, lacking []*renames.Pair
 	manyEdited := pb.manyEdited(moves)
-	hasMarker := sync.OnceValue(pb.checkMarker) // all old names were found missing before it is asked
+	// One check of the marker covers all moves, because all their old names were found missing before it.
+	hasMarker := sync.OnceValue(pb.checkMarker)
 	for _, m := range moves {
-		if m.Route != renames.AsMove { // an earlier move has taken its old name along
+		if m.Route != renames.AsMove { // An earlier move of this loop has taken its old name along.
 			continue
 		}
 		outcome := moveInParts
@@ -71,7 +76,7 @@ func (pb *publisher) publishReadyMoves(now time.Time) {
 	}
 }
 
-// endMove gives a move that no longer waits its last route.
+// endMove sets the final route of a move that no longer waits, and scans the paths that the outcome affects.
 func (pb *publisher) endMove(m *renames.Pair, outcome moveOutcome) {
 	if outcome != movePublished {
 		if pb.paths.foundGone(m.From) {
@@ -85,16 +90,21 @@ func (pb *publisher) endMove(m *renames.Pair, outcome moveOutcome) {
 		return
 	}
 	pb.renames.SetRoute(m, renames.Published)
-	if expanded := pb.goneDirs.byPath[m.From] == nil; expanded { // files may have left it, whose new names wait
+	// Files may have been moved out of the directory. Their new names wait until the old ones are found missing below
+	// m.To.
+	if expanded := pb.goneDirs.byPath[m.From] == nil; expanded {
 		pb.scanner.foundGoneBelow(m.To, m.Trigger)
 	}
-	if c := pb.at(m.From).change; c != nil && c.disk.Kind == merkle.Dir { // what looked unchanged in the other directory is new now
+	// Another directory has taken the old name. Its files may have looked unchanged, but their records have now moved
+	// away.
+	if c := pb.at(m.From).change; c != nil && c.disk.Kind == merkle.Dir {
 		pb.scanner.scanUnreported(m.From)
 	}
 }
 
-// manyEdited reports whether so many files were both rewritten and renamed that they may be a burst. The guard then has
-// to judge their deletions, or the peers' files would be renamed before it holds anything.
+// manyEdited reports whether so many of the moved files were also rewritten that they may be a burst, as after
+// ransomware. They are then published in parts, so that the burst check sees their deletions. As moves, they would
+// rename the peers' files before anything is held.
 func (pb *publisher) manyEdited(moves []*renames.Pair) bool {
 	w := reconcile.Waiting{Total: pb.review.Files}
 	for _, m := range moves {
@@ -105,7 +115,7 @@ func (pb *publisher) manyEdited(moves []*renames.Pair) bool {
 	return pb.guard.Many(w)
 }
 
-// tryMove publishes a waiting move if it can.
+// tryMove publishes a waiting move if it can, and returns the outcome. hasMarker checks that the folder is still there.
 func (pb *publisher) tryMove(m *renames.Pair, hasMarker func() bool, now time.Time) moveOutcome {
 	locks := pb.publishLocks.State(now)
 	switch {
@@ -116,7 +126,8 @@ func (pb *publisher) tryMove(m *renames.Pair, hasMarker func() bool, now time.Ti
 			return moveOutdated
 		}
 		return moveWaits
-	case pb.scanner.inReplacedDir(m.To) && !pb.scanner.inReplacedDir(m.From): // it is a part of the new directory
+	case pb.scanner.inReplacedDir(m.To) && !pb.scanner.inReplacedDir(m.From):
+		// The target is in a directory that has just replaced another, and is published in one set with it.
 		return moveInParts
 	case pb.publishLocks.MovePending(m.From), pb.publishLocks.MovePending(m.To), pb.own.DelaysMove(m.To, pb.backlog.locksUnavailable()):
 		return moveWaits
@@ -143,17 +154,19 @@ func (pb *publisher) tryMove(m *renames.Pair, hasMarker func() bool, now time.Ti
 	case !pb.isMovable(m), !hasMarker():
 		return moveOutdated
 	case pb.publishMove(m.From, m.To):
-		if pb.tree.Get(m.From).Live() { // it could not be logged
+		if pb.tree.Get(m.From).Live() { // beginOwnMove has failed.
 			return moveInParts
 		}
 		return movePublished
-	case m.Asked, locks == reconcile.NoLocks: // something other than a lock is in its way
+	case m.Asked, locks == reconcile.NoLocks:
+		// Another request would not help: the locks were already requested, or none are needed.
 		return moveInParts
 	}
 	return moveLacksLock
 }
 
-// changeBefore returns the path of a change that a move has to wait for, or "".
+// changeBefore returns the path of a change that must be published before a move, or "". That is one of the move's
+// names while a lock request for it is pending, or a new directory above the target.
 func (pb *publisher) changeBefore(m *renames.Pair) string {
 	for _, path := range [...]string{m.From, m.To} {
 		if pb.publishLocks.Pending(path) {
@@ -180,7 +193,8 @@ func (pb *publisher) publishParents(moves ...*renames.Pair) {
 	}
 }
 
-// scanQueuedAbove finds the changes of the new directories above a path that still wait to be read as a whole.
+// scanQueuedAbove scans the new directories above path that are queued to be read as a whole, and so have no change
+// yet. That gives publishParents changes to publish.
 func (pb *publisher) scanQueuedAbove(path string) {
 	for dir := dirOf(path); dir != "" && pb.tree.Kind(dir) != merkle.Dir; dir = dirOf(dir) {
 		if p := pb.at(dir); p.change == nil && p.hashing != nil && p.hashing.dir != nil {
@@ -190,13 +204,14 @@ func (pb *publisher) scanQueuedAbove(path string) {
 	}
 }
 
-// movesDueSoon reports whether moves wait, and end by themselves. Until then, what was changed in them is not known.
+// movesDueSoon reports whether any move is waiting and will end without outside help, which it does not while the
+// voters are unreachable. Edits inside a moved directory are found only after its move has ended.
 func (pb *publisher) movesDueSoon() bool {
 	return pb.renames.AnyMove() && pb.publishLocks.LastState() != reconcile.LocksCutOff
 }
 
-// awaitsPeersScan reports whether a pass gives its peer a moment to start and scan. The two then make a large move at
-// the same time, and not one after the other.
+// awaitsPeersScan reports whether a sync pass delays a large move until a peer has finished its first scan. The two
+// nodes then make the move at the same time, and not one after the other.
 func (pb *publisher) awaitsPeersScan(now time.Time) bool {
 	// The limit grows with the folder, as the peer's scan does. The move itself takes about perFile for each file, so a
 	// longer wait could gain nothing.
@@ -214,7 +229,9 @@ func (pb *publisher) awaitsPeersScan(now time.Time) bool {
 	return true
 }
 
-// reviewFirstScan judges what the first scan has found, once it is known which of that was only moved.
+// reviewFirstScan lets package firstscan judge the changes that the first scan has found. It waits for the pending
+// moves, because moved files would count as deletions. Once all files are hashed, it also ends the state that follows a
+// crash.
 func (pb *publisher) reviewFirstScan(now time.Time) {
 	if pb.movesDueSoon() {
 		return

@@ -9,17 +9,20 @@ import (
 	"resonate/merkle"
 )
 
-// A subtree that was read enters the tree in one step. Its directories are ordinary changes. The files follow them
-// under one lock and stamp. A file becomes a separate change only if it is special, or if its directory has to wait.
+// This file is the shortcut for publishing a new directory with many files, which the scanner has read as one subtree
+// (scan_newdir.go). The directories are published as ordinary changes. The files are then grafted: they enter the tree
+// under one lock and one stamp, without a change for each. A file becomes an ordinary change only if it needs special
+// handling, or if its directory has to wait.
 
-// collectSubtrees continues with the subtrees that were read since the last turn.
+// collectSubtrees publishes the subtrees whose reading has finished since the last turn.
 func (pb *publisher) collectSubtrees() {
 	for t := range pb.scanner.finishedSubtrees {
 		pb.subtreeRead(t)
 	}
 }
 
-// subtreeRead continues with a subtree whose files have all been read.
+// subtreeRead publishes a subtree whose files have all been read. The files that cannot be grafted become ordinary
+// changes.
 func (pb *publisher) subtreeRead(t *subtree) {
 	dirs := make(map[string]bool, len(t.portions))
 	for _, p := range t.portions {
@@ -43,13 +46,15 @@ func (pb *publisher) subtreeRead(t *subtree) {
 	}
 }
 
-// mayPublishWhole reports whether directories may be published with all below them, if their locks admit that.
+// mayPublishWhole reports whether the shortcut may be used for dirs, and none of them still waits for more of its
+// files. It does not check the locks.
 func (pb *publisher) mayPublishWhole(dirs ...string) bool {
 	gathers := func(dir string) bool { return pb.at(dir).change.gathers() }
 	return pb.allows(publishWhole, dirs...) && !slices.ContainsFunc(dirs, gathers)
 }
 
-// graft publishes the files of a subtree whose directories are in the tree. It returns the remaining jobs.
+// graft publishes files of a subtree under one stamp. plain has their indexes in t.Results, in ascending order. It
+// returns the indexes of the files that it has not published.
 func (pb *publisher) graft(t *subtree, plain []int, token merkle.Token) (left []int) {
 	op, err := pb.begin(token)
 	if err != nil || pb.root.At("publish") != nil {
@@ -66,7 +71,8 @@ func (pb *publisher) graft(t *subtree, plain []int, token merkle.Token) (left []
 	return left
 }
 
-// graftDir is graft for the files of one directory. The small ones are a bundle.
+// graftDir does the work of graft for the files of one directory, whose indexes are jobs. It publishes none unless the
+// directory itself is published. The small files are stored and announced as one bundle.
 func (pb *publisher) graftDir(t *subtree, p portion, jobs []int, op operation) (left []int) {
 	dir := p.path
 	if len(jobs) == 0 || !pb.tree.Get(dir).IsDir() || pb.catalog.CurrentDisk(dir).Kind != merkle.Dir || pb.at(dir).is(changedHere|onHold) {

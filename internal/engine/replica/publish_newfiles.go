@@ -13,54 +13,64 @@ import (
 	"resonate/pkg/appfiles"
 )
 
-// This file keeps a local deletion behind the earlier new files that could replace it, and a link behind the earlier
-// new entries below its target. Package deletionorder has the rules, and backlog_deletions.go the receiver's side.
+// A user may pack files into an archive and then delete them. If the small deletions overtook the large archive, peers
+// would have neither for a while, and for good if this machine then left. So this file delays these changes:
 //
-// A deletion also stays behind the earlier edits that the watcher has paused, because a script may have moved its
-// content into a log or a database. Sizes say nothing there, since other programs write to the same file.
+//   - A deletion waits for the earlier new files that could replace it, judged by their sizes.
+//   - A deletion waits for the earlier edits that the watcher has paused, because a script may have moved the
+//     content into a log or a database. Sizes say nothing there, since other programs write to the same file.
+//   - A symbolic link waits for the earlier new entries below its target, so that it never leads to half a release.
+//   - A deletion below the former target of a waiting link waits for that link.
+//
+// Package deletionorder has the rules for sizes, and backlog_deletions.go keeps the same order on the receiver.
 
 const (
-	newFilesPoll       = 100 * time.Millisecond // an open file grows without an event, so a waiting change checks again
-	maxWaitForOpenFile = 10 * time.Minute       // a recording may go on for hours
-	maxWaitForEdit     = 10 * time.Second       // a pause is shorter, but the edit may then wait for its lock
+	// newFilesPoll is how often a waiting change is checked. An open file grows without causing an event.
+	newFilesPoll = 100 * time.Millisecond
+	// maxWaitForOpenFile limits the wait for a file that is still open, because a recording may go on for hours.
+	maxWaitForOpenFile = 10 * time.Minute
+	// maxWaitForEdit limits the wait for a paused edit. The pause is shorter, but the edit may then wait for its lock.
+	maxWaitForEdit = 10 * time.Second
 )
 
-// A newFileOrder decides for one publishPass which changes wait for new files. It looks for those files only once, and
-// only if a change asks.
+// A newFileOrder decides during one publishPass which changes wait for new files. It lists those files at most once,
+// when the first change needs them.
 type newFileOrder struct {
 	pb  *publisher
 	now time.Time
 
-	entries   *newEntries                    // nil: they are not listed yet
-	leaving   []leavingLink                  // listed with the unsent files
-	deletions map[deletionKey]reconcile.Wait // the answers so far; nil: the unsent files are not listed yet
+	entries   *newEntries                    // the entries that links may wait for; nil: not listed yet
+	leaving   []leavingLink                  // filled by listUnsent
+	deletions map[deletionKey]reconcile.Wait // a cache of the waits; nil: listUnsent has not run yet
 }
 
-// A leavingLink waits to be published with another target. Until then, its former target must not be deleted.
+// A leavingLink is a symbolic link whose change of target is not published yet. Until it is, the deletion of its former
+// target must wait.
 type leavingLink struct{ path, former string }
 
-// A pausedEdit is the state of a file that is written again and again, which the peers do not have yet.
+// A pausedEdit is the unpublished state of a file that is written so often that the watcher delays its events.
 type pausedEdit struct {
 	path        string
 	mtime, size int64
 }
 
-// A deletionKey is shared by the deletions that wait for the same files.
+// A deletionKey is equal for all deletions that wait for the same files. withOpen is true if files that are still open
+// for writing count.
 type deletionKey struct {
 	run      *deletionorder.Run
 	since    time.Time
 	withOpen bool
 }
 
-// awaited returns the wait of a change for new files, if it has one. The change goes one turn after the last of them,
-// so that it is also announced after them.
+// awaited returns what c waits for under the rules of this file, or the zero Wait. A change that has waited is released
+// one turn after the last awaited file, so that it is also announced after that file.
 func (o *newFileOrder) awaited(c *change) (w reconcile.Wait) {
 	if o.isPlainDeletion(c) {
 		w = o.awaitedByDeletion(c)
 	} else if target := linkTarget(o.pb.ledger, c.path, c.attrs); target != "" {
 		w = o.awaitedByLink(c, target)
 	}
-	waited := c.behindFiles && c.set == nil // a set is announced as one batch
+	waited := c.behindFiles && c.set == nil // A set is one batch, so it needs no extra turn.
 	switch c.behindFiles = w.Path != ""; {
 	case c.behindFiles:
 		o.pb.loop.WakeIn(newFilesPoll)
@@ -73,14 +83,17 @@ func (o *newFileOrder) awaited(c *change) (w reconcile.Wait) {
 	return w
 }
 
-// isPlainDeletion reports whether c is a deletion to which the rule applies. One in a set goes with what replaces it.
+// isPlainDeletion reports whether c is a deletion that may have to wait for new files. A deletion in a set or by a
+// command does not, because it is published together with its replacement. Nor does that of an editor's lock file or a
+// journal.
 func (o *newFileOrder) isPlainDeletion(c *change) bool {
 	return c.attrs == nil && c.set == nil && !c.ofCommand && !o.pb.backlog.endsUse(c.path)
 }
 
+// awaitedByLink returns the wait of the link c for an earlier new entry below target, or the zero Wait.
 func (o *newFileOrder) awaitedByLink(c *change, target string) (none reconcile.Wait) {
 	if inNewDir := dirOf(c.path) != "" && !o.pb.tree.Get(dirOf(c.path)).IsDir(); inNewDir {
-		return none // it is a part of that directory
+		return none // The link is published with its new directory.
 	}
 	if o.entries == nil {
 		o.entries = listNewEntries(o.pb.ledger)
@@ -92,12 +105,14 @@ func (o *newFileOrder) awaitedByLink(c *change, target string) (none reconcile.W
 	return none
 }
 
+// awaitedByDeletion returns the wait of the deletion c for a link, a paused edit or a new file, or the zero Wait.
 func (o *newFileOrder) awaitedByDeletion(c *change) reconcile.Wait {
 	if o.deletions == nil {
 		o.deletions = make(map[deletionKey]reconcile.Wait)
 		o.listUnsent()
 	}
-	if c.run == nil { // it was found during this pass
+	// The deletion has not joined a run, because it was found during this pass. The next turn judges it.
+	if c.run == nil {
 		return reconcile.Wait{For: reconcile.ForUnsentFiles}
 	}
 	for _, link := range o.leaving {
@@ -133,7 +148,7 @@ func (o *newFileOrder) awaitedEdit(c *change) (none reconcile.Wait) {
 	return reconcile.Wait{For: reconcile.ForUnsentFiles, Path: c.edits[i].path, Limit: left}
 }
 
-// pausedEdits returns the paused edits that are on their way now.
+// pausedEdits returns the edits that the watcher is delaying now, and that will be published by themselves.
 func (pb *publisher) pausedEdits() (edits []pausedEdit) {
 	for _, path := range pb.watcher.Paced() {
 		info, err := pb.root.Lstat(path)
@@ -144,7 +159,8 @@ func (pb *publisher) pausedEdits() (edits []pausedEdit) {
 	return edits
 }
 
-// isComing reports whether the synced version of a file is older than e, and will be replaced without anybody's help.
+// isComing reports whether the edit e is still unpublished, and will be published by itself. It will not if the file is
+// held, ignored, unfinished or unreadable.
 func (pb *publisher) isComing(e pausedEdit) bool {
 	synced := pb.catalog.CurrentDisk(e.path)
 	isOlder := cmp.Or(cmp.Compare(synced.MTime, e.mtime), cmp.Compare(synced.Size, e.size)) < 0
@@ -152,20 +168,22 @@ func (pb *publisher) isComing(e pausedEdit) bool {
 		!pb.scanner.unfinished.Has(e.path) && !pb.catalog.Ignores(e.path, false)
 }
 
-// formerTarget returns the former target of a changed link that waits for its new one, or "".
+// formerTarget returns the synced target of c, if c is a link that waits for the entries below its new target.
+// Otherwise it returns "".
 func (o *newFileOrder) formerTarget(c *change) string {
 	target := linkTarget(o.pb.ledger, c.path, c.attrs)
 	if target == "" || !c.behindFiles && !o.awaitedByLink(c, target).Exists() {
 		return ""
 	}
-	if former := syncedTarget(o.pb.ledger, c.path); !folder.Below(former)(target) { // else its target may wait for a deletion
+	// If the new target is below the former one, it may itself wait for a deletion there, which would be a deadlock.
+	if former := syncedTarget(o.pb.ledger, c.path); !folder.Below(former)(target) {
 		return former
 	}
 	return ""
 }
 
-// listUnsent notes the new files that are not published yet and the links that wait for them, and adds the new
-// deletions to their run.
+// listUnsent collects what deletions may have to wait for: the new files that are open, being read or delayed, and the
+// links that wait. It also adds each new deletion to the current run of deletions.
 func (o *newFileOrder) listUnsent() {
 	pb, unfinished := o.pb, &o.pb.scanner.unfinished
 	unsent, edits := &unfinished.unsent, sync.OnceValue(pb.pausedEdits)
@@ -195,7 +213,7 @@ func (o *newFileOrder) listUnsent() {
 				size = e.Size
 			}
 			c.run, c.dueSince = unsent.AddDeletion(size, o.now), o.now
-			if u, _ := appfiles.InRepository(path); u.Kind != appfiles.Git { // git moves nothing into a log
+			if u, _ := appfiles.InRepository(path); u.Kind != appfiles.Git { // Git moves no content into a log.
 				c.edits = edits()
 			}
 		}

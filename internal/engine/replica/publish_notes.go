@@ -9,10 +9,12 @@ import (
 	"resonate/merkle"
 )
 
-// This file has what notes are used for, besides repeating a move.
+// This file writes the notes that no peer repeats as a move. They record renames that were published as a deletion and
+// a creation, so that a node can list a split: a file that has both names, because a peer has edited it under the old
+// one. Package moves explains notes.
 
-// noteMoveInParts leaves a note of a move that is not published as one operation. That of a file is needed only to take
-// it back: see publish_undo.go.
+// noteMoveInParts leaves a note of a rename that is not published as one operation. A file needs that note only if
+// locks are in use, because the rename may then have to be undone: see publish_undo.go.
 func (pb *publisher) noteMoveInParts(from, to string) {
 	needed := pb.tree.Get(from).IsDir() || pb.locks != nil && pb.sharesLocks()
 	if needed && pb.o.Mode != Receive && pb.leavesNote(from, to) {
@@ -20,11 +22,12 @@ func (pb *publisher) noteMoveInParts(from, to string) {
 	}
 }
 
-// maxTempFileAge is how long a file that not all members have may still be the temporary file of a save.
+// maxTempFileAge is the age up to which a file that not all members have seen may be the temporary file of a save. Its
+// rename then leaves no note.
 const maxTempFileAge = time.Minute
 
-// noteRenamedTo notes in the deletion of a file that it was renamed to to, unless that is a plain move: it has replaced
-// another file there, or was saved too. now is what is at to.
+// noteRenamedTo records the new name to in the pending deletion of from. It does so only if the rename is no plain
+// move, because the file has replaced another one or was also edited. now describes the file at to.
 func (pb *publisher) noteRenamedTo(from, to string, now index.Disk) {
 	was := pb.catalog.CurrentDisk(from)
 	if pb.paths.foundGone(from) && was.Kind == now.Kind && (pb.tree.Get(to).Live() || samefile.KeyOf(was) != samefile.KeyOf(now)) {
@@ -32,7 +35,8 @@ func (pb *publisher) noteRenamedTo(from, to string, now index.Disk) {
 	}
 }
 
-// renamesToNote returns the deletions with a new name whose files a peer may have edited.
+// renamesToNote returns those deletions in out that are renames of files which a peer may have edited. It must be
+// called before they are published, while the tree still has the files.
 func (pb *publisher) renamesToNote(out []*change) (list []*change) {
 	for _, c := range out {
 		if c.newName == "" {
@@ -49,10 +53,10 @@ func (pb *publisher) renamesToNote(out []*change) (list []*change) {
 	return list
 }
 
-// noteRenamedFiles leaves a note of each such deletion once it is published, so that a split is listed.
+// noteRenamedFiles leaves a note for each deletion that renamesToNote has returned and that is now published.
 func (pb *publisher) noteRenamedFiles(deletions []*change) {
 	for _, c := range deletions {
-		if pb.at(c.path).change == c { // it could not be published
+		if pb.at(c.path).change == c { // The deletion could not be published.
 			continue
 		}
 		if err := pb.notes.Record(reconcile.Over, c.path, c.newName); err != nil {
@@ -61,11 +65,12 @@ func (pb *publisher) noteRenamedFiles(deletions []*change) {
 	}
 }
 
-// publishNotices tells the peers which removed names have returned, and which of those a user keeps.
+// publishNotices publishes the pending notices of splits. They tell the peers which removed names have come back, and
+// which of those a user has chosen to keep.
 func (pb *publisher) publishNotices() {
 	for pb.splits.HasUnsent() {
 		op, err := pb.begin(merkle.Token{})
-		if err != nil { // the next turn tries again
+		if err != nil { // The next turn tries again.
 			return
 		}
 		e, err := pb.splits.TakeUnsent(op.by)

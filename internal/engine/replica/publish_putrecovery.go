@@ -9,15 +9,17 @@ import (
 	"resonate/merkle"
 )
 
-// A node may be killed after it has announced a script's put, but before it has answered the script. It cannot undo
-// that put, because a peer may have it. But if none has, another put may have taken the path, and the first must not
-// return as a conflict copy. So the node announces it only after a barrier. If a peer has a version from a later lock
-// that has not seen the put, the put goes to the history.
+// A put is a script's request to write a file under a lock. A node may be killed after it has announced a put, but
+// before it has answered the script. It cannot undo the put after the restart, because a peer may have it. But if no
+// peer has it, another put may have written the path since, and the first one must not come back as a conflict copy.
+//
+// So the restarted node withholds each unanswered put until a barrier has brought the peers' versions. If one of them
+// was made under a later lock, it replaces the put, which goes to the history. Otherwise the put is announced.
 
-// unansweredPuts is the loop's state of the puts that an earlier run has left unanswered.
+// unansweredPuts is the state of recovering the puts that an earlier run has left unanswered.
 type unansweredPuts struct {
-	notes []string          // the files that record them
-	asked *barriers.Barrier // nil: no peer was asked yet
+	notes []string          // the state files that record the puts
+	asked *barriers.Barrier // the barrier; nil: no peer was asked yet
 }
 
 // isPut reports whether e is the unanswered put at a path.
@@ -25,7 +27,8 @@ func (p *pathState) isPut(e *merkle.Entry) bool {
 	return p.put != nil && merkle.SameEntry(p.put, e)
 }
 
-// recoverPuts runs a barrier, and then announces the unanswered puts.
+// recoverPuts advances that recovery by one step: it starts the barrier, announces the puts once the barrier has
+// passed, or removes the files that record them once none is left.
 func (pb *publisher) recoverPuts() {
 	switch {
 	case pb.paths.count(unansweredPut) == 0:
@@ -40,7 +43,7 @@ func (pb *publisher) recoverPuts() {
 	}
 }
 
-// announcePuts announces the unanswered puts, but for those that a version of a later lock is about to replace.
+// announcePuts announces the unanswered puts, except for those that a version from a later lock is about to replace.
 func (pb *publisher) announcePuts() {
 	for _, path := range pb.paths.sorted(unansweredPut) {
 		token := pb.at(path).put.Version.Token

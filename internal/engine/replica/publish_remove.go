@@ -6,10 +6,14 @@ import (
 	"resonate/internal/reconcile"
 )
 
+// This file finds the directories that an operation deletes completely, so that each can be announced in one message.
+// receive_remove.go applies that message on a peer.
+
 // minRemoval is the least number of deletions that are announced as one operation.
 const minRemoval = 4
 
-// removals returns a treeOp for each directory that out deletes completely. Call it before the tree changes.
+// removals returns a treeOp for each topmost directory that the changes in out delete completely, and the set of the
+// changes that these operations cover. It must be called before the tree changes.
 func (pb *publisher) removals(out []*change, by reconcile.Author) (ops []*treeOp, inOps map[*change]bool) {
 	gone := make(map[string]*change)
 	var dirs []string
@@ -28,7 +32,7 @@ func (pb *publisher) removals(out []*change, by reconcile.Author) (ops []*treeOp
 	slices.Sort(dirs)
 	for _, dir := range dirs {
 		if inOps[gone[dir]] {
-			continue // as part of one above it
+			continue // The operation of a directory above it covers it.
 		}
 		if parts := pb.deletionsBelow(dir, gone); len(parts) >= minRemoval {
 			for _, c := range parts {
@@ -40,7 +44,8 @@ func (pb *publisher) removals(out []*change, by reconcile.Author) (ops []*treeOp
 	return ops, inOps
 }
 
-// deletionsBelow returns the deletions at and below dir. It returns nil if a live entry there is not deleted.
+// deletionsBelow returns the deletions in gone that are at or below dir. It returns nil if any live entry below dir is
+// not among them.
 func (pb *publisher) deletionsBelow(dir string, gone map[string]*change) []*change {
 	parts := []*change{gone[dir]}
 	for path, e := range pb.tree.All(dir) {

@@ -7,9 +7,12 @@ import (
 	"resonate/merkle"
 )
 
-// What this disk cannot store follows a user's rename. If a directory's rename is published as one move, its unstorable
-// entries are part of that. This file covers the other cases. The deletion of a directory never deletes unstorable
-// entries: the user has not seen them. They keep the directory alive, and it comes back without the other files.
+// An unstorable entry is in the tree, but not on this disk, which refuses its name or takes it for another name. When
+// the user renames its directory, the entry should follow. It does so by itself if the rename is published as a move,
+// and this file handles the other renames.
+//
+// Deleting a directory never deletes its unstorable entries, because the user has not seen them. They keep the
+// directory alive, so it comes back without its other files.
 
 // unstorableIn returns the names of the unstorable entries directly in a directory.
 func (pb *publisher) unstorableIn(dir string) (names []string) {
@@ -21,7 +24,8 @@ func (pb *publisher) unstorableIn(dir string) (names []string) {
 	return names
 }
 
-// noteRenamedDir notes that the directory at to has the inode of from, unless it seems to be a new one.
+// noteRenamedDir records the rename of a directory that has unstorable entries, for moveUnstorable. A directory that
+// has none of the former children is taken for a new one that has reused the inode.
 func (pb *publisher) noteRenamedDir(from, to string) {
 	if pb.o.Mode == Receive || len(pb.unstorableIn(from)) == 0 || !pb.scanner.hasChildOf(from, to, merkle.Dir) {
 		return
@@ -32,8 +36,8 @@ func (pb *publisher) noteRenamedDir(from, to string) {
 	pb.renamedDirs[from] = to
 }
 
-// moveUnstorable moves the unstorable entries of renamed directories whose new names were published as new directories.
-// It takes no locks: the rename had them, and a peer's concurrent change of such an entry keeps its old name.
+// moveUnstorable moves the unstorable entries of each renamed directory, once its new name is published. It takes no
+// locks, because the rename has had them. A peer's concurrent change of one of these entries keeps the old name.
 func (pb *publisher) moveUnstorable() {
 	if len(pb.renamedDirs) == 0 {
 		return
