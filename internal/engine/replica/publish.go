@@ -133,7 +133,7 @@ func (pb *publisher) publish(c *change, op operation) {
 	}
 	// The program is known to have loaded the version opened. An edit on that version can be merged like any other.
 	if opened != nil && (c.attrs == nil || opened.Content != c.attrs.Content) {
-		// It needs a gap only if its vector would claim the content of old.
+		// The new version needs a gap only if its vector would otherwise claim to have seen the content of old.
 		origin := old.Version.Origin()
 		synced, unseen = opened, origin.Node == pb.self || opened.Version.Vector.Of(origin.Node) >= origin.Stamp
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 // At any distance small files go with their announcements, but only while the line has room for them.
-func TestSmallFilesGoAlongAsTheLineHasRoom(t *testing.T) {
+func TestSmallFilesAreInlinedOnlyWhileTheConnectionHasRoom(t *testing.T) {
 	t.Parallel()
 	const size, count = 8000, 100
 	n := startNode(t, "n", nil)
@@ -50,9 +50,9 @@ func TestSmallFilesGoAlongAsTheLineHasRoom(t *testing.T) {
 	}
 }
 
-// TestSmallFilesKeepALimit: where what is sent is limited, small files go with their announcements only as far as there
-// is room, just written or long there; the announcements themselves go anyway.
-func TestSmallFilesKeepALimit(t *testing.T) {
+// TestInlinedFilesRespectTheSendLimit: where what is sent is limited, small files go with their announcements only as
+// far as there is room, just written or long there; the announcements themselves go anyway.
+func TestInlinedFilesRespectTheSendLimit(t *testing.T) {
 	t.Parallel()
 	const size = 8000
 	for _, row := range []struct {
@@ -129,9 +129,9 @@ func bytesAlong(l *liar, path string) int {
 	}
 }
 
-// TestLazyPeerGetsWhatItUses: who keeps only what is used there is sent no bytes unasked, but of what was written
-// there.
-func TestLazyPeerGetsWhatItUses(t *testing.T) {
+// TestLazyPeerGetsInlineContentOnlyOfFilesItHasWritten: who keeps only what is used there is sent no bytes unasked, but
+// of what was written there.
+func TestLazyPeerGetsInlineContentOnlyOfFilesItHasWritten(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", nil)
 	l := newLiar(n, 0x11)
@@ -153,9 +153,9 @@ func TestLazyPeerGetsWhatItUses(t *testing.T) {
 	}
 }
 
-// TestBytesStayUntilAnnounced has a node come to rest with a small file still to be announced: it need not be read
-// again for that.
-func TestBytesStayUntilAnnounced(t *testing.T) {
+// TestSmallFileStaysInMemoryUntilItIsAnnounced has a node come to rest with a small file still to be announced: it need
+// not be read again for that.
+func TestSmallFileStaysInMemoryUntilItIsAnnounced(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"f": "x"}), startNode(t, "b", nil)
 	connect(a, b)

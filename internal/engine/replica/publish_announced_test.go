@@ -12,10 +12,10 @@ import (
 	"resonate/merkle"
 )
 
-// TestAnnouncedVersionIsKnown kills a node that has notified a peer of a change, or acknowledged one of the peer's, and
-// has written no group since. What its user does then, while it does not run, is a change of what was reported: that
-// the folder looks as in the last group is no sign of nothing having changed.
-func TestAnnouncedVersionIsKnown(t *testing.T) {
+// TestAnnouncedVersionSurvivesAKill kills a node that has notified a peer of a change, or acknowledged one of the
+// peer's, and has written no group since. What its user does then, while it does not run, is a change of what was
+// reported: that the folder looks as in the last group is no sign of nothing having changed.
+func TestAnnouncedVersionSurvivesAKill(t *testing.T) {
 	level.Slow(t)
 	t.Parallel()
 	base := tree{"f": "f", "d/x": "x", "d/y": "y", "d/s/z": "z", "e/x": "other"}
@@ -96,9 +96,9 @@ func TestAnnouncedVersionIsKnown(t *testing.T) {
 	}
 }
 
-// TestDeletionsThatAreYetToCome has a node know that a directory was deleted, and not yet that all in it was, when it
-// is killed: alone, it does not make the directory known again.
-func TestDeletionsThatAreYetToCome(t *testing.T) {
+// TestRestartDoesNotReviveAPartlyDeletedDirectory has a node know that a directory was deleted, and not yet that all in
+// it was, when it is killed: alone, it does not make the directory known again.
+func TestRestartDoesNotReviveAPartlyDeletedDirectory(t *testing.T) {
 	t.Parallel()
 	base := tree{"d/x": "x", "rest": "rest"}
 	a, b := startNode(t, "a", base), startNode(t, "b", nil)
@@ -122,9 +122,9 @@ func TestDeletionsThatAreYetToCome(t *testing.T) {
 	holds(t, tree{"rest": "rest"}, a, b)
 }
 
-// TestKilledBeforeItsFirstGroup kills a new node that has met another: a directory that this one deletes, too, awaits
-// what it has to tell of what is there.
-func TestKilledBeforeItsFirstGroup(t *testing.T) {
+// TestNodeKilledBeforeItsFirstCommitStillAwaitsItsPeer kills a new node that has met another: a directory that this one
+// deletes, too, awaits what it has to tell of what is there.
+func TestNodeKilledBeforeItsFirstCommitStillAwaitsItsPeer(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"d/f": "f"}), newNode(t, "b", nil)
 	b.on("commit.index", func() error { return errKilled })
@@ -143,9 +143,9 @@ func TestKilledBeforeItsFirstGroup(t *testing.T) {
 	})
 }
 
-// TestImpliedDirectoryIsFoundAsItWas has the event of a directory come between the moment in which it is to be made
-// known again and that in which it is, and what lived in it be deleted then: it goes, too.
-func TestImpliedDirectoryIsFoundAsItWas(t *testing.T) {
+// TestImpliedDirectoryIsDeletedWithItsLastFile has the event of a directory come between the moment in which it is to
+// be made known again and that in which it is, and what lived in it be deleted then: it goes, too.
+func TestImpliedDirectoryIsDeletedWithItsLastFile(t *testing.T) {
 	t.Parallel()
 	base := tree{"d/x": "x", "rest": "rest"}
 	a, b := startNode(t, "a", base), startNode(t, "b", nil)
@@ -177,9 +177,9 @@ func TestImpliedDirectoryIsFoundAsItWas(t *testing.T) {
 	holds(t, tree{"rest": "rest"}, a, b)
 }
 
-// TestDirectoryGoesAfterItsContent has the deletion of a file wait for another's lock: the directory in which it was is
-// not announced as deleted before.
-func TestDirectoryGoesAfterItsContent(t *testing.T) {
+// TestDirectoryDeletionIsAnnouncedAfterItsContents has the deletion of a file wait for another's lock: the directory in
+// which it was is not announced as deleted before.
+func TestDirectoryDeletionIsAnnouncedAfterItsContents(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "a", tree{"d/e/x": "x", "d/y": "y"})
 	settled(t, a)

@@ -11,8 +11,8 @@ import (
 	"resonate/internal/reconcile"
 )
 
-// TestAnnouncedMetadataAreKnown is TestAnnouncedVersionIsKnown for a mode.
-func TestAnnouncedMetadataAreKnown(t *testing.T) {
+// TestAnnouncedModeSurvivesAKill is TestAnnouncedVersionSurvivesAKill for a mode.
+func TestAnnouncedModeSurvivesAKill(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"f": "f", "d/x": "x"}), startNode(t, "b", nil)
 	w := connect(a, b)
@@ -42,9 +42,9 @@ func TestAnnouncedMetadataAreKnown(t *testing.T) {
 	}
 }
 
-// TestImpliedDirectoryThatIsAnnounced has a node wait for the lock under which it makes a directory known that nobody
-// has reported, and then be notified of it: it has the attributes that were reported.
-func TestImpliedDirectoryThatIsAnnounced(t *testing.T) {
+// TestImpliedDirectoryTakesTheAnnouncedAttributes has a node wait for the lock under which it makes a directory known
+// that nobody has reported, and then be notified of it: it has the attributes that were reported.
+func TestImpliedDirectoryTakesTheAnnouncedAttributes(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", nil), startNode(t, "b", tree{"d/x": "x"})
 	b.chmod("d", 0o700)

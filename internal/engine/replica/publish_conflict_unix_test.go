@@ -12,8 +12,9 @@ import (
 	"time"
 )
 
-// TestReadOnlyDirectories runs as another user where this one is root, for whom no mode counts.
-func TestReadOnlyDirectories(t *testing.T) {
+// TestReadOnlyDirectoriesReceiveChangesAndConflictCopies runs as another user where this one is root, for whom no mode
+// counts.
+func TestReadOnlyDirectoriesReceiveChangesAndConflictCopies(t *testing.T) {
 	if os.Getuid() == 0 {
 		runAsNobody(t)
 		return

@@ -96,7 +96,7 @@ func (pb *publisher) looksUnrelated(c *change, path string, synced *merkle.Entry
 	if before, err := pb.bases.Stored(synced.Content); err == nil {
 		after := c.data
 		if after == nil && c.attrs.Size <= maxComparedText {
-			after, _ = pb.bases.ReadText(c.path, c.attrs.Content, c.attrs.Size) // It is nil if the file has changed again.
+			after, _ = pb.bases.ReadText(c.path, c.attrs.Content, c.attrs.Size) // nil if the file has changed again
 		}
 		return !moves.KeepsHalfOfText(before, after)
 	}

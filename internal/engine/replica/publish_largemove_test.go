@@ -74,7 +74,7 @@ func (n *node) hasParked() bool {
 // Without folded tombstones it is over 50 more, and without parking 130.
 const maxMoveMemory = 210
 
-func TestMemoryOfAMove(t *testing.T) {
+func TestLargeMoveNeedsLittleMemoryPerFile(t *testing.T) {
 	level.Slow(t)
 	if level.RanAlone(t) {
 		return

@@ -43,9 +43,9 @@ func leftovers(nodes ...*node) string {
 	return ""
 }
 
-// TestMeetsWithManyMembers has two nodes meet in a cluster of which there is more to tell than a first message may
-// hold: who has seen what.
-func TestMeetsWithManyMembers(t *testing.T) {
+// TestNodesConnectAlthoughTheMembersExceedTheHello has two nodes meet in a cluster of which there is more to tell than
+// a first message may hold: who has seen what.
+func TestNodesConnectAlthoughTheMembersExceedTheHello(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"a": "a"}), startNode(t, "b", tree{"b": "b"})
 	const many = 60
@@ -80,9 +80,9 @@ func TestMeetsWithManyMembers(t *testing.T) {
 	})
 }
 
-// TestMeetsWhereManyHaveWritten has two nodes meet after so many others have written that a hello has no room for what
-// one node has seen, or a root for what all have.
-func TestMeetsWhereManyHaveWritten(t *testing.T) {
+// TestNodesConnectAlthoughTheirVectorsExceedTheHello has two nodes meet after so many others have written that a hello
+// has no room for what one node has seen, or a root for what all have.
+func TestNodesConnectAlthoughTheirVectorsExceedTheHello(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
 	for _, row := range []struct {
@@ -122,9 +122,9 @@ func TestMeetsWhereManyHaveWritten(t *testing.T) {
 	}
 }
 
-// TestSyncedSinceTheHello has a file synced between the hello to a peer and the session, by a node that does not
-// come to rest: the peer hears of it.
-func TestSyncedSinceTheHello(t *testing.T) {
+// TestPeerHearsOfAFileSyncedDuringTheHandshake has a file synced between the hello to a peer and the session, by a node
+// that does not come to rest: the peer hears of it.
+func TestPeerHearsOfAFileSyncedDuringTheHandshake(t *testing.T) {
 	n := startNode(t, "a", tree{"f": "base"})
 	until(t, "f is agreed", func() bool { return n.entry("f") != nil })
 	l := newLiar(n, 1)
@@ -142,9 +142,9 @@ func TestSyncedSinceTheHello(t *testing.T) {
 	n.inLoop(func(r *Replica) { r.catalog.SetScanned(true) })
 }
 
-// TestAskedThoughItAcknowledgesNothing has a peer that cannot take what it is reported tell another root: it is asked
-// what it has, since that may be of before the session.
-func TestAskedThoughItAcknowledgesNothing(t *testing.T) {
+// TestPeerIsComparedAlthoughItAcknowledgesNothing has a peer that cannot take what it is reported tell another root: it
+// is asked what it has, since that may be of before the session.
+func TestPeerIsComparedAlthoughItAcknowledgesNothing(t *testing.T) {
 	n := startNode(t, "a", tree{"f": "base"})
 	until(t, "f is agreed", func() bool { return n.entry("f") != nil })
 	l := newLiar(n, 1)

@@ -46,9 +46,9 @@ func some(dir string) tree {
 	return tr.storable()
 }
 
-// TestMoveWhileTheNewestVersionComes has a lock granted for something else, and what peers know still to come: a change
-// waits for that, and a move is let out as one anyway.
-func TestMoveWhileTheNewestVersionComes(t *testing.T) {
+// TestMoveStaysWholeWhileALockAwaitsVersions has a lock granted for something else, and what peers know still to come:
+// a change waits for that, and a move is let out as one anyway.
+func TestMoveStaysWholeWhileALockAwaitsVersions(t *testing.T) {
 	t.Parallel()
 	tr := some("d")
 	a, b := startNode(t, "a", tr), startNode(t, "b", nil)
@@ -120,8 +120,9 @@ func TestMoveSurvivesAKill(t *testing.T) {
 	}
 }
 
-// TestNewDirectoryOfAnOldInode has a new, empty directory bear the inode of one that was removed with what was in it.
-func TestNewDirectoryOfAnOldInode(t *testing.T) {
+// TestNewDirectoryWithAReusedInodeIsNoMove has a new, empty directory bear the inode of one that was removed with what
+// was in it.
+func TestNewDirectoryWithAReusedInodeIsNoMove(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", tree{"d/f": "f"})
 	until(t, "d/f is known", func() bool { return n.entry("d/f") != nil })

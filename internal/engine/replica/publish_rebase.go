@@ -18,37 +18,52 @@ import (
 	"resonate/pkg/text/textmerge"
 )
 
-// Rebase: a change has its lock, but has not seen a peer's version. This node combines the two before it publishes.
-// Depending on the policy it merges them, or keeps one as a conflict copy or in the history. The result has seen both.
-// A synced version can conflict in the same way, if both were made without locks. It is rebased as an empty change (see
-// beginLockedMerge). With a version from a store, that is done without the lock if none can be had.
+// Two users may edit a file at almost the same time. The node that gets the lock second then has a change that has not
+// seen the other node's version, the concurrent version. It rebases the change: it combines the two while it holds the
+// lock, and publishes one version that has seen both. So no other node has a conflict to resolve. Depending on the
+// policy, the texts are merged, or one side becomes a conflict copy or goes to the history.
+//
+// reconcile.Next chooses the steps of a rebase, which may take several turns:
+//
+//	begin    The change has its lock, and a conflicting version is queued at its path (beginRebase).
+//	fetch    The content of the concurrent version is downloaded, if the outcome needs it.
+//	merge    A worker merges the texts into a temporary file (startTextMerge).
+//	publish  The outcome is written to the disk and the tree (putRebased).
+//
+// The rebase keeps its lock until it ends. It is dropped if the lock is lost, or if the user saves again. If it fails,
+// the change is published as it was found, and the two versions meet as an ordinary conflict.
+//
+// A version that is already published can conflict with a peer's in the same way, if both were made without locks. A
+// locked merge resolves that: it is a change that changes nothing, and exists only to take the lock and be rebased. If
+// the peer's version comes from a store, and no lock can be had, the merge is done without one.
 
 const (
-	rebasePoll     = 20 * time.Millisecond  // the polling interval of a waiting rebase
-	mergeLockRetry = 200 * time.Millisecond // between the tries of a conflict to get its lock
+	rebasePoll     = 20 * time.Millisecond  // how often a rebase retries a fetch that has to wait
+	mergeLockRetry = 200 * time.Millisecond // the delay between the tries of a locked merge to get its lock
 
-	// Texts are merged at the same time until their sizes add up to maxMerging. Each counts as minMerging at least.
+	// maxMerging limits the total size of the texts that are merged at the same time. Each text counts as at least
+	// minMerging, which also limits the number of workers.
 	maxMerging = 2 * textmerge.MaxBytes
 	minMerging = maxMerging / 64
 )
 
-// A rebase combines a change with a peer's version, its concurrent version, under a lock.
+// A rebase is the state of combining a local change with a peer's concurrent version.
 type rebase struct {
 	c     *change
 	in    *incoming
 	base  *merkle.Entry // the common ancestor; nil: unknown
 	plan  reconcile.Plan
 	since time.Time
-	tries int  // of the concurrent version, when the rebase began
-	used  bool // a delegation is in use until it is over
+	tries int  // in.tries when the rebase began
+	used  bool // the rebase keeps a delegation in use, which endRebase releases
 
 	text    reconcile.Text
 	outcome reconcile.Outcome
-	attrs   merkle.Attributes // of the outcome, unless the concurrent version's content wins
+	attrs   merkle.Attributes // the attributes of the outcome, unless the concurrent content wins
 	made    placer.Content    // the merged file
 }
 
-// beginLockedMerge begins to resolve, under a lock, the conflict between the synced version of a path and a peer's.
+// beginLockedMerge starts a locked merge of the incoming version with the synced version of its path.
 func (pb *publisher) beginLockedMerge(in *incoming) {
 	path := in.path
 	pb.paths.setChange(path, &change{
@@ -58,21 +73,23 @@ func (pb *publisher) beginLockedMerge(in *incoming) {
 	pb.loop.WakeIn(0)
 }
 
-// endLockedMerge gives up resolving a conflict under a lock.
+// endLockedMerge gives up a locked merge. The incoming versions of the path are then handled as ordinary conflicts.
 func (pb *publisher) endLockedMerge(c *change) {
 	if pb.at(c.path).change == c {
 		pb.paths.setChange(c.path, nil)
 	}
 	queue := pb.at(c.path).incoming
 	baseless := slices.ContainsFunc(queue, func(in *incoming) bool { return in.baseless })
-	for _, in := range queue { // where only the base is missing, another node may have it
+	// If only the merge base is missing here, another node may have it and merge the versions.
+	for _, in := range queue {
 		in.unmerged, in.baseless = in.unmerged || !baseless, baseless
 	}
 	pb.resume(c.path)
 }
 
-// leaveMergeToHolder is endLockedMerge for a path that another node has locked. If that is the other author, it merges
-// the two. So this node asks before it makes a copy, as it does without the base.
+// leaveMergeToHolder gives up a locked merge because another node has locked the path. That node may be the other
+// author, and merge the two versions itself. So the version is marked as baseless, which makes this node ask the author
+// before it makes a conflict copy.
 func (pb *publisher) leaveMergeToHolder(c *change) {
 	if in := pb.at(c.path).first(); in != nil && pb.o.Policy == reconcile.KeepMerged {
 		in.baseless = true
@@ -80,8 +97,9 @@ func (pb *publisher) leaveMergeToHolder(c *change) {
 	pb.endLockedMerge(c)
 }
 
-// postponeLockedMerge ends a try that got no lock. Right after a reconnect that is usual: the leader of the voters has
-// not answered yet. A conflict copy would be early, since the other author may be merging the two under its own lock.
+// postponeLockedMerge schedules another try of a locked merge that got no lock. That is usual right after a reconnect,
+// when the leader of the voters has not answered yet. It is too early for a conflict copy, because the other author may
+// be merging the two versions under its own lock.
 func (pb *publisher) postponeLockedMerge(c *change) {
 	for _, in := range pb.at(c.path).incoming {
 		in.pause(reconcile.ForMajority, time.Now().Add(mergeLockRetry))
@@ -89,10 +107,12 @@ func (pb *publisher) postponeLockedMerge(c *change) {
 	pb.resume(c.path)
 }
 
-// mayRebase reports whether a change may be rebased with a token, which is zero without a lock.
+// mayRebase reports whether c may be rebased: it has a lock, so that token is not zero, or it is a merge with a version
+// from a store.
 func (c *change) mayRebase(token merkle.Token) bool { return token != (merkle.Token{}) || c.fromStore }
 
-// rebaseOf returns the rebase that a change needs now that it has its lock, or nil.
+// rebaseOf returns the rebase of a change that has its lock, or nil if it needs none. It continues the path's rebase if
+// that is for the same change and a version that is still queued, and otherwise begins a new one.
 func (pb *publisher) rebaseOf(c *change, token merkle.Token, now time.Time) *rebase {
 	p := pb.at(c.path)
 	if b := p.rebase; b != nil && b.c == c && slices.Contains(p.incoming, b.in) {
@@ -104,10 +124,11 @@ func (pb *publisher) rebaseOf(c *change, token merkle.Token, now time.Time) *reb
 	return b
 }
 
-// keepLockFor lets an unfinished rebase keep the delegation that was just used for it.
+// keepLockFor keeps a delegation in use while the rebase b is unfinished, so that it cannot be recalled, and schedules
+// the next check of b. used is true if the caller has just begun a use of the delegation.
 func (pb *publisher) keepLockFor(b *rebase, used bool, now time.Time) {
 	if used && b.used {
-		pb.publishLocks.EndUses([]locking.Scope{onePath(b.c.path)}) // one is enough
+		pb.publishLocks.EndUses([]locking.Scope{onePath(b.c.path)}) // The rebase needs only one use.
 	}
 	b.used = b.used || used
 	wait := time.Second
@@ -117,7 +138,8 @@ func (pb *publisher) keepLockFor(b *rebase, used bool, now time.Time) {
 	pb.loop.WakeIn(wait)
 }
 
-// beginRebase returns the rebase that a change needs; nil: none.
+// beginRebase returns a new rebase of c against the latest queued version that conflicts with it. It returns nil if
+// there is none, or if c is of a kind that is never rebased.
 func (pb *publisher) beginRebase(c *change, token merkle.Token, now time.Time) *rebase {
 	mine := pb.tree.Get(c.path)
 	queue := pb.at(c.path).incoming
@@ -128,10 +150,12 @@ func (pb *publisher) beginRebase(c *change, token merkle.Token, now time.Time) *
 	if _, stale := pb.isStale(c); stale || pb.newcomer.Yields(c.path) {
 		return nil
 	}
-	if pb.o.Policy != reconcile.KeepLatest && pb.backlog.databaseOf(c.path) != "" { // its copy needs a database: see withDatabaseCopy
+	// The conflict copy of a journal is useless without a copy of its database: see withDatabaseCopy.
+	if pb.o.Policy != reconcile.KeepLatest && pb.backlog.databaseOf(c.path) != "" {
 		return nil
 	}
-	if pb.mountView.probe().CheckEdit(c.path) != nil || pb.isWaiting(c.path) && pb.mountView.probe().IsOpen(c.path) { // each write would make a copy
+	// A program still has the file open, so each of its further writes would cause another conflict copy.
+	if pb.mountView.probe().CheckEdit(c.path) != nil || pb.isWaiting(c.path) && pb.mountView.probe().IsOpen(c.path) {
 		return nil
 	}
 	pb.completeChange(c)
@@ -150,9 +174,11 @@ func (pb *publisher) beginRebase(c *change, token merkle.Token, now time.Time) *
 		plan, base := reconcile.Merge(c.path, e, in.theirs), pb.bases.Common(c.path, in.theirs)
 		if plan.Copy != nil || plan.Entry != nil && reconcile.Combines(base, e, in.theirs) {
 			in.prioritize()
-			in.endPause() // others wait for the lock
+			in.endPause() // Other nodes may be waiting for the lock.
 			if base != nil && base.Content == c.attrs.Content && pb.replacesFile(c) {
-				base = nil // a different file, which must not count as unchanged
+				// The user has put a different file here. Its content equals the base, but it must not count as
+				// unchanged.
+				base = nil
 			}
 			return &rebase{c: c, in: in, base: base, plan: plan, since: now, tries: in.tries, attrs: *c.attrs}
 		}
@@ -160,7 +186,7 @@ func (pb *publisher) beginRebase(c *change, token merkle.Token, now time.Time) *
 	return nil
 }
 
-// concurrentVersion returns the facts of a rebase.
+// concurrentVersion describes the state of b for reconcile.Next.
 func (b *rebase) concurrentVersion(now time.Time) reconcile.ConcurrentVersion {
 	in := b.in
 	return reconcile.ConcurrentVersion{
@@ -195,7 +221,8 @@ func (pb *publisher) advanceRebase(b *rebase, f *reconcile.Facts, now time.Time)
 	return s
 }
 
-// startTextMerge starts a worker that merges the texts of a rebase, unless too many merges are running.
+// startTextMerge starts a worker that merges the texts of a rebase. It does nothing if the running merges already use
+// too much memory. The end of one of them wakes the loop for another try.
 func (pb *publisher) startTextMerge(b *rebase) {
 	size := max(b.c.attrs.Size, b.in.theirs.Size, minMerging)
 	if pb.merging+size > maxMerging {
@@ -203,9 +230,11 @@ func (pb *publisher) startTextMerge(b *rebase) {
 	}
 	pb.merging += size
 	b.text = reconcile.TextMerging
-	// The temporary file may be handed on meanwhile: then the merge finds it gone or changed.
+	// The loop may put the temporary file to another use while the worker runs. The merge then finds it gone or
+	// changed.
 	fresh, temp := pb.bases.InMemory(b.base.Content), b.in.content.Temp()
-	attrs := *b.c.attrs // another rebase of the change may begin before this is over
+	// The worker gets a copy, because another rebase of the change may begin before it has finished.
+	attrs := *b.c.attrs
 	pb.loop.Go(func() {
 		m, err := pb.bases.Merge(b.c.path, &attrs, b.in.theirs, temp, b.base, fresh)
 		pb.loop.Post(func() {
@@ -215,7 +244,8 @@ func (pb *publisher) startTextMerge(b *rebase) {
 	})
 }
 
-// textsMerged continues a rebase with the result of its text merge.
+// textsMerged runs on the loop, and records the result of a text merge in b. If b has ended meanwhile, it only removes
+// the merged file.
 func (pb *publisher) textsMerged(b *rebase, m mergebase.Merged, err error) {
 	pb.loop.WakeIn(0)
 	over := pb.at(b.c.path).rebase != b
@@ -244,7 +274,7 @@ func (pb *publisher) textsMerged(b *rebase, m mergebase.Merged, err error) {
 	}
 }
 
-// endRebase forgets the rebase of a path, if there is one.
+// endRebase ends the rebase of a path, if there is one. It releases the delegation, and removes an unused merged file.
 func (pb *publisher) endRebase(path string) {
 	b := pb.at(path).rebase
 	if b == nil {
@@ -259,7 +289,7 @@ func (pb *publisher) endRebase(path string) {
 	}
 }
 
-// dropStaleRebases ends the rebases whose changes are gone.
+// dropStaleRebases ends the rebases whose changes have been dropped or replaced by newer ones.
 func (pb *publisher) dropStaleRebases() {
 	for path, p := range pb.paths.with(beingRebased) {
 		if p.change != p.rebase.c {
@@ -268,7 +298,8 @@ func (pb *publisher) dropStaleRebases() {
 	}
 }
 
-// publishRebased publishes the result of a change's rebase. It returns false if the change is to be published as it is.
+// publishRebased publishes the outcome of the rebase of c. It returns false if the caller is to publish c as it was
+// found. It never does so for a locked merge, which has no content of its own.
 func (pb *publisher) publishRebased(c *change, op operation) bool {
 	b, lockedMerge := pb.at(c.path).rebase, c.cause == reconcile.LockedMerge
 	rebased := b != nil && b.c == c
@@ -278,13 +309,15 @@ func (pb *publisher) publishRebased(c *change, op operation) bool {
 	if rebased && b.outcome != reconcile.AsFound && c.mayRebase(op.by.Token) {
 		err := pb.putRebased(b, op)
 		switch {
-		case errors.Is(err, errChangedHere): // the new state becomes a separate change
+		case errors.Is(err, errChangedHere):
+			// The user has saved again. The scan finds that as a new change.
 			pb.backlog.yieldToUser(b.in, time.Now())
 			fallthrough
 		case err == nil:
 			pb.endRebase(c.path)
 			return true
-		case errors.Is(err, safefs.ErrInUse): // the two versions meet again when it is closed
+		case errors.Is(err, safefs.ErrInUse):
+			// A program has the file open. The two versions are reconciled when it is closed.
 			pb.endRebase(c.path)
 			pb.resume(c.path)
 			return lockedMerge
@@ -302,14 +335,16 @@ func (pb *publisher) publishRebased(c *change, op operation) bool {
 	return lockedMerge
 }
 
-// putRebased writes the outcome of a rebase to the disk and the tree.
+// putRebased writes the outcome of a rebase to the disk and the tree. It returns errChangedHere if the user has changed
+// the file again since the change was found.
 func (pb *publisher) putRebased(b *rebase, op operation) error {
 	c, in, mine := b.c, b.in, pb.tree.Get(b.c.path)
 	if info, err := pb.root.Lstat(c.path); err != nil || !folder.SameDisk(c.disk, info) {
 		pb.markForScan(c.path)
 		return errChangedHere
 	}
-	if pb.at(c.path).hashing != nil { // the running read is older, and would undo this put
+	// A read of the file is running. Its result would describe the file before this put, and so undo it.
+	if pb.at(c.path).hashing != nil {
 		return errChangedHere
 	}
 	e := b.version(op, mine, b.attrs)
@@ -335,13 +370,13 @@ func (pb *publisher) putRebased(b *rebase, op operation) error {
 	return err
 }
 
-// version returns the version with the given attributes that has seen both mine, the synced version, and the concurrent
-// version.
+// version returns a new version of op with the given attributes. It has seen both mine, the synced version, and the
+// concurrent version.
 func (b *rebase) version(op operation, mine *merkle.Entry, attrs merkle.Attributes) *merkle.Entry {
 	return op.version(reconcile.Rebase(mine, b.in.theirs, &attrs, op.by), lostversions.Source{Old: mine, Concurrent: b.in.theirs})
 }
 
-// putMetadataOver gives the local file the metadata of e.
+// putMetadataOver keeps the content of the local file, and gives it the metadata of e.
 func (pb *publisher) putMetadataOver(b *rebase, e *merkle.Entry) error {
 	if reconcile.SameMetadata(&e.Attributes, b.c.attrs) {
 		pb.recordAsFound(b.c)
@@ -350,13 +385,15 @@ func (pb *publisher) putMetadataOver(b *rebase, e *merkle.Entry) error {
 	if err := pb.applier.putMetadata(b.c.path, e, b.c); err != nil {
 		return err
 	}
-	if !b.c.keepBlocks { // the recorded blocks are those of the old content
+	// The record still has the block list of the old content.
+	if !b.c.keepBlocks {
 		pb.setDisk(b.c.path, pb.catalog.CurrentDisk(b.c.path), b.c.blocks)
 	}
 	return nil
 }
 
-// putTheirs applies the peer's content, and then the local change of metadata.
+// putTheirs replaces the local file with the concurrent version, and returns the new version. For the outcome
+// TheirContent, it then applies the local change of metadata again.
 func (pb *publisher) putTheirs(b *rebase, mine *merkle.Entry, op operation) (*merkle.Entry, error) {
 	v := b.in.theirs
 	e := b.version(op, mine, v.Attributes)
@@ -389,7 +426,7 @@ func (pb *publisher) commitRebased(b *rebase, e, mine *merkle.Entry, op operatio
 			v.joint = reconcile.Joint(mine, v.merged, e)
 		}
 		pb.log.Info("merged with a peer's change", "path", v.path)
-	case reconcile.Beside: // noteConflict has logged it
+	case reconcile.Beside: // noteConflict has logged it.
 	default:
 		pb.log.Info("handled a peer's concurrent change", "path", v.path, "policy", pb.o.Policy.String())
 	}

@@ -49,10 +49,10 @@ func TestNobodyWaitsForABaseThatIsNoText(t *testing.T) {
 	}
 }
 
-// TestBaseOfWhatWasSavedOften has two nodes change one text by turns, and then, apart, each of them more often than
-// earlier versions are remembered, while a third one is away: what both know last is still known. Of an older one a
-// merge would bring back what either has taken out of that.
-func TestBaseOfWhatWasSavedOften(t *testing.T) {
+// TestMergeBaseSurvivesManySavesApart has two nodes change one text by turns, and then, apart, each of them more often
+// than earlier versions are remembered, while a third one is away: what both know last is still known. Of an older one
+// a merge would bring back what either has taken out of that.
+func TestMergeBaseSurvivesManySavesApart(t *testing.T) {
 	level.Slow(t)
 	t.Parallel()
 	a, b, c := startNode(t, "a", tree{"f": "base"}), startNode(t, "b", nil), startNode(t, "c", nil)

@@ -15,16 +15,21 @@ import (
 	"resonate/merkle"
 )
 
-// This node does not publish a change while another node holds an explicit lock on its path. It sets an edit aside as a
-// conflict copy, and puts the synced version back. It undoes a deletion, a change of metadata, or a rename
-// (publish_undo.go). A new path stays and waits until the lock ends, unless a peer announces a version of that name. If
-// that has the same content, as in a copy of the folder, the path changes nothing, and needs no lock. Otherwise the new
-// file is set aside like an edit. An edit waits, too, while no peer can supply the synced version: setting it aside
-// would leave no file under its name.
+// This file handles a local change whose lock is refused, because another node holds an explicit lock on its path. A
+// program that does not use the mount cannot be kept from writing, but its change must not be published. What happens
+// depends on the change:
 //
-// One exception: the change may have overwritten a version that the holder still waits for, and that cannot be put
-// back. Then the change waits until the holder has acknowledged that version, or has failed to fetch it. In the second
-// case the change is published, and is the newest version that the lock brings.
+//	edit         It becomes a conflict copy, and the synced version is put back. It waits instead while a
+//	             program has the file open, or while no peer can supply the synced version.
+//	deletion     It is undone, and so is a change of metadata.
+//	rename       It is undone (publish_undo.go).
+//	new path     It stays, and waits for the end of the lock. If a peer announces a version of that name
+//	             with the same content, as in a copy of the folder, it needs no lock. With another
+//	             content, the new file becomes a conflict copy.
+//
+// There is one exception. The change may have overwritten a version of this node that the holder has not fetched yet,
+// so that nobody may be able to supply it. The change then waits until the holder has acknowledged that version, or has
+// failed to fetch it. After a failure the change is published, and the holder gets it as the newest version.
 
 // Refuse implements publishlock.Host.
 func (h publishLocksHost) Refuse(paths map[string]bool, b *locking.Claim) (fresh []string, touched, undecided bool) {
@@ -78,16 +83,19 @@ func (h publishLocksHost) BlocksAnnounced(path string) bool {
 	return isNewFile && !c.immovable && in != nil && in.theirs.Live() && len(in.from) > 0 && h.pb.mountView.probe().Check(path) == nil
 }
 
-// destroysContent reports whether the content of the synced file is no longer at the path of c.
+// destroysContent reports whether c overwrites or deletes the content of synced, which must be a file that is not
+// empty.
 func (c *change) destroysContent(synced *merkle.Entry) bool {
 	return synced.Live() && synced.Kind == merkle.File && synced.Size > 0 && !c.sameContentAs(&change{attrs: &synced.Attributes})
 }
 
-// undoLocked undoes c, which another node's lock blocks, and keeps new content as a conflict copy. It reports success.
+// undoLocked undoes c, which another node's lock b blocks, and reports whether it could. New content is first saved as
+// a conflict copy. The path is then held until the synced version has been fetched again.
 func (pb *publisher) undoLocked(c *change, b *locking.Claim) bool {
 	h := publishLocksHost{pb}
 	if pb.holdsNew(c) {
-		isOpen := pb.mountView.probe().Check(c.path) != nil // it stays with its program, and waits until the lock ends
+		// A file that a program has open is not moved. Its change waits until the lock ends.
+		isOpen := pb.mountView.probe().Check(c.path) != nil
 		if !h.HasSource(b) || isOpen || !h.setAsideLocked(c, b) {
 			return false
 		}
@@ -100,7 +108,8 @@ func (pb *publisher) undoLocked(c *change, b *locking.Claim) bool {
 	return true
 }
 
-// setAsideLocked makes the file of c, which another node's lock blocks, a conflict copy. It reports success.
+// setAsideLocked renames the file of c, which another node's lock b blocks, to a conflict copy. It reports whether it
+// could.
 func (h publishLocksHost) setAsideLocked(c *change, b *locking.Claim) bool {
 	pb := h.pb
 	mine := pb.tree.Get(c.path)
@@ -118,7 +127,8 @@ func (h publishLocksHost) setAsideLocked(c *change, b *locking.Claim) bool {
 	return true
 }
 
-// reportUndone logs that a lock has undone the change of a path. copyPath is its conflict copy, or "".
+// reportUndone logs and audits that the change of path was undone because of the lock b. copyPath is the conflict copy,
+// or "" if there is none.
 func (h publishLocksHost) reportUndone(path, copyPath string, b *locking.Claim) {
 	pb := h.pb
 	rec := auditlog.RecordOf(audit.Conflict, path, cmp.Or(pb.tree.Get(path), pb.backlog.lastHeardOf(path)))

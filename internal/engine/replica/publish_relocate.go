@@ -15,9 +15,12 @@ import (
 	"resonate/merkle"
 )
 
-// This file gives a moved subtree its new names in the tree and the records, whoever has moved it.
+// This file carries out a move in this node's state, for local moves and for those of peers. The files on disk already
+// have their new names. Each entry of the subtree gets a version at its new name and a tombstone at its old one, which
+// reconcile.SubtreeMover derives. The records, the pending work, the pins and the downloads follow.
 
-// relocate moves the entries and records of a subtree.
+// relocate moves the entries, the records and the other state of a subtree. It announces nothing. It fills in
+// op.entries and op.carried.
 func (pb *publisher) relocate(op *treeOp) {
 	n := op.note
 	if n == nil {
@@ -37,14 +40,16 @@ func (pb *publisher) relocate(op *treeOp) {
 	})
 	switch {
 	case op.entries < largeTree:
-	case pb.endsSoon(): // the user waits for that commit
+	case pb.endsSoon():
+		// The process is about to exit, and the user waits for this commit.
 		pb.catalog.CommitAt(time.Now())
 		pb.sessions.ExpireLater(merkle.Component{Node: op.by.Node, Stamp: op.by.Stamp})
 	case op.rescanned, pb.scanner.inFirstScan():
 		pb.catalog.CommitAfterScan(op.to)
 	}
 	pb.dropRenamed(n.From, n.By.Node == pb.self, func(in *incoming) bool { return !n.SeenBy(in.theirs) })
-	if heard := n.Entry != nil && op.by.Node != pb.self; !heard { // else they have followed, also the later notes
+	// If a peer's note has arrived, movesHost.Heard has already moved the pins, perhaps along later notes too.
+	if heard := n.Entry != nil && op.by.Node != pb.self; !heard {
 		pb.pins.Move(op.from, op.to, pb.tree.Get(op.to).IsDir())
 	}
 	pb.mountView.showMovedNotDownloaded(op.from, op.to)
@@ -67,12 +72,11 @@ type relocation struct {
 	op       *treeOp
 	large    bool
 	carrier  *reconcile.SubtreeMover
-	inbound  []string // the old paths to which versions were on their way
+	inbound  []string // the old paths that had incoming versions
 	unmapped int      // op.entries when the index was last unmapped
 }
 
-// relocateTree moves a path, which may be a directory that is only implied, and then all below it. The new names are
-// elsewhere, so it need not list the old ones beforehand.
+// relocateTree moves path, which may be a directory without an entry, and then everything below it.
 func (pb *publisher) relocateTree(r *relocation, path string) {
 	if pb.at(path).is(inbound) {
 		r.inbound = append(r.inbound, path)
@@ -99,7 +103,8 @@ func (pb *publisher) relocateTree(r *relocation, path string) {
 	}
 }
 
-// unmapIndexWhenDue keeps the index from becoming resident as a whole, while a move reads the block lists of its files.
+// unmapIndexWhenDue releases the mapped pages of the index after each muchWork moved entries. A move reads the block
+// list of each file, so the whole index would otherwise stay in memory.
 func (r *relocation) unmapIndexWhenDue(x *index.Index) {
 	if r.op.entries-r.unmapped >= muchWork {
 		x.Unmap()
@@ -107,12 +112,14 @@ func (r *relocation) unmapIndexWhenDue(x *index.Index) {
 	}
 }
 
+// relocatePath moves the entry, the record and the other state of a single path.
 func (pb *publisher) relocatePath(op *treeOp, path string, c *reconcile.SubtreeMover) {
 	newPath, carried := op.to+path[len(op.from):], c.Carry(path)
 	e := pb.tree.Get(path)
 	rec := pb.catalog.Record(path)
 	if e.Live() && e.Kind == merkle.File && rec != nil && rec.Blocks() == nil && e.Size > 0 {
-		// The index has them under the old name. Those of a file that is not downloaded may be outdated.
+		// The index stores the block list under the old name, so the record must take it along. The list of a file that
+		// is not downloaded may be outdated, and is checked first.
 		if list, _ := pb.catalog.BlockList(path); rec.Disk().Kind != 0 || list.Root() == e.Content {
 			rec.SetBlocks(list)
 		}
@@ -138,10 +145,12 @@ func (pb *publisher) relocatePath(op *treeOp, path string, c *reconcile.SubtreeM
 			rec.SetBefore(c.Bases(path, rec.Before()))
 		}
 		if rec.Kind == merkle.File && pb.tick.MayHideWrite(rec.Disk()) {
-			pb.scanner.readOnceMore(newPath, rec.Disk()) // that of the old name finds nothing
+			// The second read that was planned for the old name would find no file.
+			pb.scanner.readOnceMore(newPath, rec.Disk())
 		}
 		if op.rescanned && pb.tick.Racy(rec.Disk()) {
-			rec.MarkForReread(catalog.Written) // a scan would not find a write whose event names the old path
+			// The event of a recent write names the old path, and a scan could miss the write by its timestamps.
+			rec.MarkForReread(catalog.Written)
 		}
 		pb.catalog.SetRecord(newPath, rec)
 		pb.catalog.SetRecord(path, new(catalog.Record))
@@ -152,8 +161,8 @@ func (pb *publisher) relocatePath(op *treeOp, path string, c *reconcile.SubtreeM
 	pb.relocateState(path, newPath)
 }
 
-// relocateBundles is relocatePath for the plain files in a directory, which get no state of their own. The small ones
-// are logged and stored as bundles again. It returns the names of all that it has moved.
+// relocateBundles is the shortcut of relocatePath for the plain files in dir. It moves them in bundles, so that they
+// need no state of their own. It returns the names of the files that it has moved, and the caller moves the others.
 func (pb *publisher) relocateBundles(r *relocation, dir string) (done []string) {
 	op, c := r.op, r.carrier
 	newDir := op.to + dir[len(op.from):]
@@ -177,11 +186,12 @@ func (pb *publisher) relocateBundles(r *relocation, dir string) (done []string) 
 			}
 			if !pb.movesPlainly(path, newPaths[i], rec) {
 				if rec.HoldsSyncedFile() {
-					rec.SetBlocks(lists[i]) // for relocatePath
+					rec.SetBlocks(lists[i]) // This saves relocatePath a lookup.
 				}
 				continue
 			}
-			if f.Version != before { // the new versions follow from that alone
+			// The new versions depend only on the old version, so they are reused while that stays the same.
+			if f.Version != before {
 				carried := c.Carry(path)
 				before, after = f.Version, &pb.withMoversGaps(op, nil, carried.New).Version
 				tombstone = pb.withMoversGaps(op, carried.Source, carried.Old)
@@ -202,15 +212,18 @@ func (pb *publisher) relocateBundles(r *relocation, dir string) (done []string) 
 	return done
 }
 
-// movesPlainly reports whether nothing but its record is known of a file, and nothing at all of its new name.
+// movesPlainly reports whether relocateBundles may move a file: it has no pending work and need not be read again, and
+// its new name is unused and not that of a conflict copy.
 func (pb *publisher) movesPlainly(path, newPath string, rec *catalog.Record) bool {
 	_, isCopy := reconcile.ParseCopy(newPath)
 	settled := rec.FitsBundle() && !pb.tick.Racy(rec.Disk()) && !pb.tick.MayHideWrite(rec.Disk()) && !pb.reread.Has(path, reread.Any)
-	alone := pb.at(path).facts == 0 && pb.tree.Below(path) == merkle.Summary{} // it may have replaced a directory
+	// A file that has replaced a directory still has tombstones below it.
+	alone := pb.at(path).facts == 0 && pb.tree.Below(path) == merkle.Summary{}
 	return settled && !isCopy && alone && pb.isIdle(newPath, 0) && pb.tree.Kind(newPath) == 0 && !pb.catalog.HasLooseRecord(newPath)
 }
 
-// leaveTombstone leaves only a tombstone at the old name of such a file. The caller marks the path as changed.
+// leaveTombstone replaces the entry and the record of a file that was moved in a bundle by a tombstone. The caller
+// marks the path as changed.
 func (pb *publisher) leaveTombstone(path string, tombstone *merkle.Entry) {
 	pb.catalog.ReleaseRecord(path)
 	pb.enter(path, tombstone)
@@ -221,7 +234,8 @@ func (pb *publisher) leaveTombstone(path string, tombstone *merkle.Entry) {
 	pb.noteVacated(path)
 }
 
-// withMoversGaps is operation.after as it was for the mover, whose horizon may have been lower.
+// withMoversGaps adds gaps to e as operation.after does, but with the horizon of the node that made the move, if that
+// is known. This node's horizon may be higher, and both nodes must derive the same version.
 func (pb *publisher) withMoversGaps(op *treeOp, old, e *merkle.Entry) *merkle.Entry {
 	horizon := pb.catalog.Horizon()
 	if op.note != nil && !op.note.Exact {
@@ -232,11 +246,13 @@ func (pb *publisher) withMoversGaps(op *treeOp, old, e *merkle.Entry) *merkle.En
 	return pb.lostVersions.WithGaps(e, op.by, lostversions.Source{Old: old}, horizon)
 }
 
-// relocateState moves the state of a path that is not in its record.
+// relocateState moves what is known of a path outside its entry and record: its flags, its refusal, its pending rereads
+// and its merge bases.
 func (pb *publisher) relocateState(path, newPath string) {
 	pb.problem(path, "", "")
 	pb.noteVacated(path)
-	if pb.isUnstorable(path) { // its new name is tried
+	// This disk may be able to store the new name.
+	if pb.isUnstorable(path) {
 		pb.dropDisk(path)
 		pb.paths.mark(newPath, becomingStorable)
 		pb.loop.WakeIn(0)
@@ -258,7 +274,7 @@ func (pb *publisher) relocateState(path, newPath string) {
 	pb.bases.Moved(path, newPath)
 }
 
-// followMove continues under their new names the downloads of paths, which a move has just taken there.
+// followMove restarts downloads under their new names after a move. paths are the old names that had incoming versions.
 func (pb *publisher) followMove(op *treeOp, paths []string) {
 	pb.mountView.earlyReaders.Move(op.from, op.to)
 	for _, path := range paths {
@@ -275,8 +291,9 @@ func (pb *publisher) followMove(op *treeOp, paths []string) {
 	}
 }
 
-// dropRenamed drops the peers' outdated versions that were on their way to a name which has been moved, by this node if
-// own is set. A peer that follows has them at the new name, and the next comparison finds them at either.
+// dropRenamed discards the incoming versions at and below name that a move has made outdated. own is true if this node
+// made the move. Nothing is lost, because another comparison with each sender is scheduled. It finds the version at the
+// new name if the sender has followed the move, and otherwise at the old one.
 func (pb *publisher) dropRenamed(name string, own bool, outdated func(*incoming) bool) {
 	covers := folder.Below(name)
 	for path, queue := range pb.paths.queues() {
@@ -299,8 +316,9 @@ func (pb *publisher) dropRenamed(name string, own bool, outdated func(*incoming)
 	}
 }
 
-// postponeBatch leaves all of b, which may be nil, to the next comparison, because a move has dropped one of its parts.
-// That may be the new name of a file which another part deletes.
+// postponeBatch leaves the whole batch b, which may be nil, to the next comparison, because a move has discarded one of
+// its parts. The rest must not be applied alone: the discarded part may be the new name of a file that another part
+// deletes.
 func (pb *publisher) postponeBatch(b *inBatch) {
 	if b == nil || b.postponed {
 		return

@@ -45,7 +45,7 @@ func TestLargeDirectoryIsDeletedWithOneRename(t *testing.T) {
 
 // Releases up to 0.6 announce the deletion of a large directory before their tree has it, under one intent.
 // One is killed just then, and a user brings the same files back before the upgrade. They are new.
-func TestKilledReleaseHasAnnouncedADeletion(t *testing.T) {
+func TestFilesRestoredAfterAnOldReleasesDeletionAreNew(t *testing.T) {
 	t.Parallel()
 	tr := newDirectory(100)
 	a, b := startNode(t, "a", tr), startNode(t, "b", nil)

@@ -13,14 +13,23 @@ import (
 	"resonate/merkle"
 )
 
-// A changeSet is changes that peers apply together: those between which files have moved (see package renames),
-// those in a replaced directory, or those of a command under a lock. It has one lock request, one stamp and one batch.
-// Each flush forms the sets again.
+// Some changes are safe only together. After "mv a b" over an existing b, a peer that got only the deletion of a would
+// have that content under no name. So these changes form sets, which peers apply as one batch:
+//
+//   - the names of a rename that is not published as a move (see publish_match.go), with the directories that are
+//     created or deleted for them;
+//   - the changes in a directory that has just replaced another one;
+//   - the changes of a command that runs under a lock.
+//
+// A set has one lock request and one stamp. Its changes wait for each other, those of a rename for at most maxSetWait.
+// Sets are not kept: each flush forms them again from the pending changes.
+
+// A changeSet is a set of changes that peers apply together.
 type changeSet struct {
 	changes []*change
-	whole   bool // none of its changes is published before all can be
-	waits   bool // for a read, for events, or for a lock that was requested
-	asked   bool // it has requested a lock
+	whole   bool // no change of the set is published before all can be
+	waits   bool // a member waits for a read, for events, or for a lock that was requested
+	asked   bool // a member has requested its lock
 }
 
 // maxSetWait is how long the changes of a rename wait for each other. Then each is published as soon as it can be.
@@ -49,7 +58,8 @@ func (pb *publisher) formSets(now time.Time) {
 	}
 	for _, pending := range []pathFlag{changedHere, beingRead} {
 		for path := range pb.paths.with(pending) {
-			if dir := dirOf(path); pb.makesOrRemovesDir(dir) { // neither can be published without the other: see inOrder
+			// A path and its new or deleted directory depend on each other (see inOrder), so they need the same set.
+			if dir := dirOf(path); pb.makesOrRemovesDir(dir) {
 				groups.Join(path, dir)
 			}
 		}
@@ -59,8 +69,8 @@ func (pb *publisher) formSets(now time.Time) {
 	}
 }
 
-// groupReplaced joins the changes in a directory that has just replaced another. An update that deletes the old one at
-// once leaves no rename to publish, and peers must not get a mixture of the two.
+// groupReplaced puts all changes in dir, which has just replaced another directory, into one group. An update that
+// deletes the old directory at once leaves no rename to publish, and peers must not get a mixture of old and new files.
 func (pb *publisher) groupReplaced(groups *renames.Groups, dir string) {
 	inDir := folder.Below(dir)
 	groups.Rename(dir, dir)
@@ -73,7 +83,8 @@ func (pb *publisher) groupReplaced(groups *renames.Groups, dir string) {
 	}
 }
 
-// formSet makes a set of the changes at paths. A command's changes stay in their own set.
+// formSet makes a set of the changes at paths, and works out whether it has to wait. A command's changes stay in their
+// own set.
 func (pb *publisher) formSet(paths []string, now time.Time) {
 	s, since := new(changeSet), now
 	for _, path := range paths {
@@ -99,7 +110,8 @@ func (pb *publisher) makesOrRemovesDir(path string) bool {
 	return c != nil && pb.tree.Get(path).IsDir() != (c.attrs != nil && c.attrs.Kind == merkle.Dir)
 }
 
-// groupPairs joins the two names of each file that has moved. It may not be read yet.
+// groupPairs returns groups that join the old and the new name of each renamed file that is not published as a move.
+// The file at the new name may still be unread.
 func (pb *publisher) groupPairs() (groups renames.Groups) {
 	for _, p := range pb.renames.Pairs() {
 		if p.Kind == merkle.Dir || p.MayMove() {
@@ -115,7 +127,9 @@ func (pb *publisher) groupPairs() (groups renames.Groups) {
 			}
 		}
 	}
-	for from, to := range pb.renames.ReportedNames() { // these come second: an editor may have kept the inode as its backup
+	// The renames that the watcher has reported by name come second, and override the pairs of inodes: an editor may
+	// have kept the old inode as its backup.
+	for from, to := range pb.renames.ReportedNames() {
 		if !pb.paths.foundGone(from) {
 			continue
 		}
@@ -123,14 +137,16 @@ func (pb *publisher) groupPairs() (groups renames.Groups) {
 		if pb.at(to).is(changedHere|beingRead) || pb.paths.inUnreadDir(to) {
 			groups.Rename(from, to)
 		}
-		if c := pb.at(to).change; c != nil && c.attrs != nil { // on FAT, nothing else tells it from an equal file
+		// On FAT, only the event distinguishes the renamed file from an equal one.
+		if c := pb.at(to).change; c != nil && c.attrs != nil {
 			c.renamed = true
 		}
 	}
 	return groups
 }
 
-// awaitsRename reports whether a change waits for the other parts of a rename, or for the proof that it has none.
+// awaitsRename reports whether c waits for the other changes of its set, or for the events or the scan that show
+// whether it is half of a rename.
 func (pb *publisher) awaitsRename(c *change) bool {
 	if pb.scanner.awaitsScan(c) {
 		return true
@@ -138,7 +154,8 @@ func (pb *publisher) awaitsRename(c *change) bool {
 	return c.set != nil && (c.set.whole || c.ofCommand) && c.set.waits || pb.scanner.awaitsEvents(c.path)
 }
 
-// sharingLock returns the paths that keep their locks while c is rebased: its own, and those that wait for it.
+// sharingLock returns the paths whose locks must be kept while c is rebased: its own, and those of the changes in its
+// set, which wait for it.
 func (c *change) sharingLock() []string {
 	if c.set == nil || !c.set.whole {
 		return []string{c.path}
@@ -150,7 +167,8 @@ func (c *change) sharingLock() []string {
 	return paths
 }
 
-// withholdParts returns the changes of list whose sets have no other change left that waits. The others wait too.
+// withholdParts returns list without the changes whose sets must be published whole, and still have a member that is
+// pending or being read. It puts those changes back into the path table.
 func (pb *publisher) withholdParts(list []cleared) []cleared {
 	waits := make(map[*changeSet]bool)
 	for _, c := range list {
@@ -167,17 +185,20 @@ func (pb *publisher) withholdParts(list []cleared) []cleared {
 	})
 }
 
-// replacesFile reports whether c puts another file in place of the recorded one. That is new content even if the two
-// are alike. Otherwise a peer's version of this path, with the deletion of the other name, would leave no name for it.
+// replacesFile reports whether c puts another file in place of the recorded one. The new version then counts as new
+// content, even if the two files are equal. Otherwise a peer's concurrent version of this path would simply win, and
+// since the file's former name is deleted, its content would be left without any name.
 func (pb *publisher) replacesFile(c *change) bool {
 	recorded := pb.catalog.CurrentDisk(c.path)
-	mayBeRestored := c.trigger == changecheck.ByScan && !c.renamed // that gives each file a new inode
+	// Restoring a backup gives each file a new inode, so a new inode that only a scan has found proves nothing.
+	mayBeRestored := c.trigger == changecheck.ByScan && !c.renamed
 	if mayBeRestored || recorded.Kind != merkle.File || recorded.Inode == 0 {
 		return false
 	}
 	match, queue := pb.folder.SameMoved(recorded, c.disk), pb.at(c.path).incoming
 	if i := slices.IndexFunc(queue, func(in *incoming) bool { return !in.theirs.Live() }); i >= 0 && pb.folder.Volume.StableIDs() {
-		// A peer's deletion waits. It may have found the other file here, before the user renamed this one back.
+		// A peer's deletion is queued. An earlier try of it may have met another file here, before the user renamed the
+		// recorded one back. The file then counts as put here again, so that it survives the deletion.
 		return match == samefile.No || queue[i].local > 0
 	}
 	return c.renamed && match != samefile.Yes

@@ -9,8 +9,8 @@ import (
 	"resonate/syncproto"
 )
 
-// TestSmallFilesGoAlong has a newcomer take many small files in without asking for a single block.
-func TestSmallFilesGoAlong(t *testing.T) {
+// TestSmallFilesArriveWithoutBlockRequests has a newcomer take many small files in without asking for a single block.
+func TestSmallFilesArriveWithoutBlockRequests(t *testing.T) {
 	t.Parallel()
 	tr := tree{"empty": ""}
 	for i := range 300 {
@@ -25,8 +25,9 @@ func TestSmallFilesGoAlong(t *testing.T) {
 	}
 }
 
-// TestOtherBytesCameAlong has bytes of another version come with an announcement: the right ones are asked for.
-func TestOtherBytesCameAlong(t *testing.T) {
+// TestWrongInlineContentIsFetchedAgain has bytes of another version come with an announcement: the right ones are asked
+// for.
+func TestWrongInlineContentIsFetchedAgain(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", nil)
 	l := newLiar(n, 0x11)

@@ -9,8 +9,8 @@ import (
 	"resonate/syncproto"
 )
 
-// TestOwnFiles is the rule by which the watcher passes over what was put in place.
-func TestOwnFiles(t *testing.T) {
+// TestAppliedFileCountsAsOwnWriteUntilItIsEdited is the rule by which the watcher passes over what was put in place.
+func TestAppliedFileCountsAsOwnWriteUntilItIsEdited(t *testing.T) {
 	needsLinux(t, "events that tell a rename into the folder from a write")
 	t.Parallel()
 	n := startNode(t, "n", nil)

@@ -19,10 +19,15 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// A rename made here is undone if another node holds a lock on any part of what was renamed. Otherwise the locked file
-// would come back from a peer under its old name, and there would be two documents. This node finds that out in one of
-// three ways: the lock of the whole move is refused; the move is published in parts, and a deletion is refused; or it
-// was published without a lock, and the holder's version of the old name arrives.
+// This file undoes a local rename if another node holds a lock on any part of what was renamed. Otherwise the holder's
+// saves would bring the file back under its old name, and there would be two documents. This node learns of the lock in
+// one of three ways:
+//
+//   - The lock for the whole move is refused (UndoMove).
+//   - The rename is published in parts, and the lock for a deletion is refused (UndoRenames).
+//   - The move was published without a lock, and the holder's version of the old name arrives (takeBackMoves).
+//
+// publish_refused.go handles the other changes that a lock blocks.
 
 // UndoMove implements publishlock.Host. A move is also undone if it would take a lock of this node to a locked name.
 func (h publishLocksHost) UndoMove(from, to string, b *locking.Claim) {
@@ -49,7 +54,8 @@ func (h publishLocksHost) UndoRenames(paths map[string]bool, b *locking.Claim) (
 		}
 	}
 	byOldName := func(a, b *renames.Pair) int { return strings.Compare(a.From, b.From) }
-	for _, p := range slices.SortedFunc(slices.Values(pb.renames.Pairs()), byOldName) { // a directory takes its contents along
+	// Directories come first in this order, and take their contents back with them.
+	for _, p := range slices.SortedFunc(slices.Values(pb.renames.Pairs()), byOldName) {
 		if blocked[p.From] && pb.mayMoveBack(p) && pb.moveBack(p.From, p.To, b) {
 			undone = true
 		}
@@ -57,8 +63,9 @@ func (h publishLocksHost) UndoRenames(paths map[string]bool, b *locking.Claim) (
 	return undone
 }
 
-// isCertainlyRenamed is isRenamed for a caller that undoes the rename. On a coarse clock, a new file that has reused
-// the inode within the tick has the same times, and must keep its name. So the content decides there.
+// isCertainlyRenamed is a stricter scanner.isRenamed, for callers that undo the rename. If the file system's timestamps
+// are coarse, a new file that reuses the inode within one tick looks like the old file, and must not be renamed. So in
+// that case the contents are compared.
 func (pb *publisher) isCertainlyRenamed(from, to string) bool {
 	was := pb.catalog.CurrentDisk(from)
 	ambiguous := was.Kind != merkle.Dir && pb.tick.IsCoarse() && pb.tick.Within(was.Checked, was.MTime)
@@ -78,8 +85,8 @@ func (pb *publisher) hasContentOf(path string, e *merkle.Entry) bool {
 	return err == nil && content == e.Content
 }
 
-// mayMoveBack reports whether a rename can be undone. A file that has replaced a synced one stays: without it, that
-// name would be deleted. So does a hard link, which may always have had both names.
+// mayMoveBack reports whether a rename can be undone. A file that has replaced a synced file stays, because moving it
+// back would delete that name. A file with hard links stays too, because it may have had both names before.
 func (pb *publisher) mayMoveBack(p *renames.Pair) bool {
 	e, there := pb.tree.Get(p.From), pb.catalog.CurrentDisk(p.To)
 	oneName := p.Kind == merkle.Dir || e.Live() && e.Link.IsZero()
@@ -87,7 +94,7 @@ func (pb *publisher) mayMoveBack(p *renames.Pair) bool {
 	return oneName && !replaces && pb.isCertainlyRenamed(p.From, p.To)
 }
 
-// moveBack renames to back to from, and reports success. What was changed there meanwhile is then found as usual.
+// moveBack undoes the rename of from to to, which the lock b forbids, and reports whether it could.
 func (pb *publisher) moveBack(from, to string, b *locking.Claim) bool {
 	if err := pb.renameBack(from, to); err != nil {
 		pb.log.Debug("cannot undo a rename", "path", from, "name", to, "cause", err)
@@ -97,7 +104,7 @@ func (pb *publisher) moveBack(from, to string, b *locking.Claim) bool {
 	return true
 }
 
-// renameBack renames to to from, whose directory may have been removed meanwhile.
+// renameBack renames the path to to the path from. It first creates the directory of from again, if that was removed.
 func (pb *publisher) renameBack(from, to string) error {
 	if dir := dirOf(from); dir != "" && pb.folder.DiskAt(dir).Kind == 0 {
 		mode := uint32(0o755)
@@ -111,7 +118,8 @@ func (pb *publisher) renameBack(from, to string) error {
 	return pb.placer.Rename("aside.back", to, from)
 }
 
-// finishUndo reports that a rename was undone, and scans both names.
+// finishUndo logs and audits that a rename was undone. It drops the pending changes below both names and schedules
+// their scans, so that the user's edits under the new name are found again under the old one.
 func (pb *publisher) finishUndo(from, to, cause, remedy string) {
 	pb.log.Warn("renamed here while another node holds a lock on it: undone", "path", from, "name", to, "cause", cause, "remedy", remedy)
 	rec := auditlog.RecordOf(audit.Conflict, from, cmp.Or(pb.tree.Get(from), new(merkle.Entry)))
@@ -119,7 +127,8 @@ func (pb *publisher) finishUndo(from, to, cause, remedy string) {
 	pb.audit.Add(rec)
 	inSource, inTarget := folder.Below(from), folder.Below(to)
 	for path := range pb.paths.with(changedHere) {
-		if inTarget(path) { // it may be new
+		// The path may have been created after the rename, so that the old name has no change for it.
+		if inTarget(path) {
 			pb.markForScan(from + path[len(to):])
 		} else if !inSource(path) {
 			continue
@@ -127,13 +136,14 @@ func (pb *publisher) finishUndo(from, to, cause, remedy string) {
 		pb.paths.setChange(path, nil)
 		pb.markForScan(path)
 	}
-	pb.markForScan(to) // parts of it may be published
+	pb.markForScan(to) // Parts of the new name may be published already, and must now be deleted.
 }
 
-// takeBackDelay is how long no further kept file must have been announced before a rename is taken back.
+// takeBackDelay is how long takeBackMoves waits after the last announcement of a file that a holder has kept.
 const takeBackDelay = 500 * time.Millisecond
 
-// takeBackMoves undoes the moves that were published without a lock, once the files that a holder has kept are back.
+// takeBackMoves undoes the moves that were published without a lock, and that a lock's holder has not followed. It
+// waits until the holder's files have arrived under their old names, and then moves the rest back beside them.
 func (pb *publisher) takeBackMoves(now time.Time) {
 	since := pb.backlog.unlockedMoves.KeptSince()
 	switch {
@@ -157,8 +167,8 @@ func (pb *publisher) takeBackMoves(now time.Time) {
 	}
 }
 
-// mergeBack moves what is at to back to from, where the holder's files are. Of a file that both have, the one at to
-// goes to the history if they are equal, and otherwise becomes a conflict copy.
+// mergeBack moves the file or directory at to back to from, where the holder's files already are. If a file exists
+// under both names, the one at to goes to the history if the two are equal, and otherwise becomes a conflict copy.
 func (pb *publisher) mergeBack(from, to string) error {
 	kept, moved := pb.folder.DiskAt(from), pb.folder.DiskAt(to)
 	switch {
@@ -174,13 +184,13 @@ func (pb *publisher) mergeBack(from, to string) error {
 		}
 		return pb.placer.RemoveEmpty("aside.rmdir", to)
 	case pb.isCopyOf(to, from):
-		pb.paths.mark(to, approved) // its deletion is no part of a burst
+		pb.paths.mark(to, approved) // This deletion must not count towards a burst.
 		return pb.placer.ToHistory(to)
 	}
 	return pb.renameBack(reconcile.OwnCopyPath(from, pb.self, pb.catalog.Stamps.Spend()), to)
 }
 
-// isCopyOf reports whether the file at path is as it was synced, and has the synced content of another path.
+// isCopyOf reports whether the file at path is unchanged since it was synced, and has the synced content of other.
 func (pb *publisher) isCopyOf(path, other string) bool {
 	e, original := pb.tree.Get(path), pb.tree.Get(other)
 	info, err := pb.root.Lstat(path)

@@ -14,9 +14,10 @@ import (
 	"resonate/pkg/appfiles"
 )
 
-// This file connects unitorder.Outbox to the local changes.
+// This file publishes the files of a unit in a safe order. A git ref must not reach a peer before its objects, and a
+// database and its journal must go together. Package unitorder has the rules, and its Outbox keeps the waits.
 
-// awaitsRepository reports whether a change waits for others of its git repository.
+// awaitsRepository reports whether c, such as the change of a ref, waits for other changes in its git repository.
 func (o *publishPass) awaitsRepository(c *change) bool {
 	pb := o.pb
 	u, role := appfiles.InRepository(c.path)
@@ -24,7 +25,7 @@ func (o *publishPass) awaitsRepository(c *change) bool {
 	if !rank.Follows() || c.ofCommand || c.attrs != nil && c.attrs.Kind == merkle.Dir {
 		return false
 	}
-	if c.attrs == nil && pb.makesOrRemovesDir(u.Root) { // the whole repository is deleted
+	if c.attrs == nil && pb.makesOrRemovesDir(u.Root) { // The whole repository is being deleted.
 		return false
 	}
 	waits := pb.outbox.AwaitsWrites(&c.order, u, rank, o.now)
@@ -32,16 +33,17 @@ func (o *publishPass) awaitsRepository(c *change) bool {
 	return waits
 }
 
-// pausesWithDatabase reports whether c writes the journal of a database that pauses. The two are published together, so
-// the journal of each commit would otherwise end that pause.
+// pausesWithDatabase reports whether c writes the journal of a database whose events the watcher is delaying. The
+// journal then waits too. The two are published together, so each commit's journal would otherwise end the delay.
 func (pb *publisher) pausesWithDatabase(c *change) bool {
 	u, role := pb.backlog.unitOf(c.path)
 	return role == appfiles.Journal && c.attrs != nil && !c.ofCommand && !pb.at(u.Root).is(changedHere|beingRead) &&
 		slices.Contains(pb.events.Pausing(), u.Root)
 }
 
-// withholdDatabases returns list without the files of databases that have another change left. In the mount, the
-// program's own locks and syncs decide when they are published.
+// withholdDatabases returns list without the files of each database that has another file which is not ready. It puts
+// those changes back into the path table. A database under a lock of the mount is exempt, because there the program's
+// own locks and syncs decide when it is published.
 func (o *publishPass) withholdDatabases(list []cleared) []cleared {
 	pb := o.pb
 	paths := sync.OnceValue(func() map[string]bool {
@@ -67,7 +69,7 @@ func (o *publishPass) withholdDatabases(list []cleared) []cleared {
 	return slices.DeleteFunc(list, func(c cleared) bool { return waiting[c.change] })
 }
 
-// unitChanges is the publisher as unitorder.Outbox needs it.
+// unitChanges gives unitorder.Outbox its view of the pending local changes.
 type unitChanges struct{ pb *publisher }
 
 func (h unitChanges) Find(found func()) {
@@ -76,7 +78,7 @@ func (h unitChanges) Find(found func()) {
 		u, _ := appfiles.InRepository(dir + "/")
 		return u.Kind == appfiles.Git
 	}
-	pb.events.Watch() // git may have written more objects behind the scan
+	pb.events.Watch() // Git may have written more objects in directories that the scan has passed.
 	pb.loop.Go(func() {
 		if err := pb.watcher.SyncDirs(pb.ctx, inRepository); err != nil {
 			pb.log.Debug("publishing a repository before all events have arrived", "cause", err)

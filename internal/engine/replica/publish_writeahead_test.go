@@ -10,9 +10,9 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// TestKilledAfterLettingOut kills a node when a peer has made something of a change that the node has reported and not
-// yet written to its index: the change is not taken for one that was made without knowing that.
-func TestKilledAfterLettingOut(t *testing.T) {
+// TestChangePublishedBeforeAKillCausesNoConflict kills a node when a peer has made something of a change that the node
+// has reported and not yet written to its index: the change is not taken for one that was made without knowing that.
+func TestChangePublishedBeforeAKillCausesNoConflict(t *testing.T) {
 	t.Parallel()
 	base := tree{"f": "base", "d/in": "inside", "rest": "rest"}
 	for _, row := range []struct {

@@ -14,60 +14,71 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// Bulk work is applied in groups. A worker writes the contents of a group, its intents are logged in one write, it
-// has one flush, and the loop commits it in one turn. A version that meets any difficulty continues alone.
+// A version is swapped in only when its content and its intent are durable. A flush for each of thousands of small
+// files would take far longer than their transfer. So bulk work is applied in groups, which pass these stages:
 //
-// The directories of a group are either in place (receive_group_inplace.go), or the top one is new and is staged
-// (receive_group_newdir.go): written as a temporary directory, and renamed as a whole.
+//	gather  The loop adds versions until the group is closed (closeGroup).
+//	write   A worker writes their contents under temporary names (writeGroup).
+//	flush   The loop logs all intents in one write, and one flush makes everything durable (flushGroup).
+//	commit  The loop puts the files in place and adds them to the tree, in one turn (commitGroup).
+//
+// There are two kinds of group. A new directory is staged: it is assembled as a temporary directory, and renamed into
+// place as a whole (receive_group_newdir.go). The files of the other kind go one by one into directories that already
+// exist (receive_group_inplace.go).
+//
+// A group is only a shortcut. Its versions stay in their queues, in phaseStaged, and one that meets any difficulty is
+// applied alone afterwards. The user may change the folder during any stage, so the commit checks the paths again.
+
 const (
-	maxStaged      = 1000                   // entries
-	maxStagedBytes = 4 << 20                // half of what a peer sends before it waits
+	maxStaged      = 1000                   // a new directory is staged only with fewer entries than this
+	maxStagedBytes = 4 << 20                // a group is full at this size, half of what a peer sends unacknowledged
 	maxStagedFile  = 1 << 20                // a larger file is applied alone, after the directory
-	gatherPause    = 700 * time.Millisecond // it is written when nothing has arrived for this long
-	gatherTime     = 10 * time.Second       // or when it is this old
-	maxStagers     = 2                      // directories that are written at a time
+	gatherPause    = 700 * time.Millisecond // a staged directory is closed when nothing has arrived for this long
+	gatherTime     = 10 * time.Second       // and at the latest when it is this old
+	maxStagers     = 2                      // how many groups are written at the same time
 )
 
-// An applyGroup is versions that are applied together.
+// An applyGroup is a set of incoming versions that are applied together.
 type applyGroup struct {
-	top         string // the new directory; "": all directories are in place
-	temp        string // where it is written
+	top         string // the staged directory; "": the group's directories already exist
+	temp        string // the temporary name of the staged directory
 	expected    int    // how many paths the peer has announced for it
 	begun       time.Time
 	lastArrival time.Time
 	paths       []*groupPath    // parents first
-	bytes       int64           // of the files in paths
-	bundled     int             // how many of them are in bundles
-	arrived     map[string]bool // includes the paths that are applied alone
-	fetch       map[string]bool // paths of files that are being fetched for it
+	bytes       int64           // the total size of the files
+	bundled     int             // how many files came in bundles, and so are not in paths
+	arrived     map[string]bool // the paths that have arrived, also those that are applied alone
+	fetch       map[string]bool // the files that are still being fetched for the group
 
-	closed  bool // nothing joins it any more
-	spoiled bool // the ignore rules have changed
-	damaged bool // its flush has failed
+	closed  bool // no version may join any more
+	spoiled bool // a change of the ignore rules, a move or a pause has invalidated the group
+	damaged bool // the flush has failed, so the written files cannot be trusted
 	err     error
 }
 
 func (b *applyGroup) inPlace() bool { return b.top == "" }
 
-// A groupPath is one path of a group, or a further bundle for one of its directories.
+// A groupPath is one version in a group. It may also stand for a further bundle: more small files of a directory whose
+// own version came earlier.
 type groupPath struct {
 	in    *incoming
 	mine  *merkle.Entry // the old synced version
 	entry *merkle.Entry // the new one
 	temp  string
-	data  []byte // its inline content
+	data  []byte // the content, if it came with the announcement
 
 	displaces bool // it replaces or deletes a file
 
 	disk     index.Disk
 	blocks   merkle.BlockList
 	fromData bool // it was written from verified inline data
-	late     bool // a directory whose mode and attributes are set when it is in place
+	late     bool // it is a directory whose mode and attributes are set only once it is in place
 	err      error
 
 	bundle    *inBundle // of a directory: the files that came with it
-	written   *bundled  // those of them that were written
-	unwritten []string  // the paths of the others
+	written   *bundled  // the files of the bundle that were written
+	unwritten []string  // the paths of its other files, which are applied alone
 }
 
 func (b *applyGroup) add(w *groupPath) {
@@ -79,10 +90,11 @@ func (b *applyGroup) add(w *groupPath) {
 	}
 }
 
-// closeGroup starts a worker that writes b.
+// closeGroup ends the gathering of b, and starts a worker that writes it. The loop then continues with flushGroup.
 func (rc *receiver) closeGroup(b *applyGroup) {
 	b.closed = true
-	if !b.inPlace() && len(b.paths)+b.bundled == 1 { // the directory alone: no part can be missing
+	// The group has only the directory itself, so staging would gain nothing.
+	if !b.inPlace() && len(b.paths)+b.bundled == 1 {
 		rc.dissolveStaged(b)
 		return
 	}
@@ -100,13 +112,14 @@ func (rc *receiver) closeGroup(b *applyGroup) {
 	})
 }
 
-// An openDir is the directory in which the writer of a group is working.
+// An openDir keeps open the directory in which the writer of a group is working, so that its path is not resolved again
+// for each file.
 type openDir struct {
 	root *safefs.Root
 	*safefs.OwnDir
 }
 
-// enter opens a directory, unless that is the open one.
+// enter makes path the open directory.
 func (d *openDir) enter(path string) (err error) {
 	if d.OwnDir == nil || d.Path() != path {
 		d.leave()
@@ -122,7 +135,8 @@ func (d *openDir) leave() {
 	}
 }
 
-// writeGroup runs on a worker, and writes the contents of b under temporary names. Paths that fail continue alone.
+// writeGroup runs on a worker, and writes the contents of b under temporary names. The failure of one path is stored in
+// its groupPath, and that path is later applied alone. b.err is set if the whole group must be given up.
 func (rc *receiver) writeGroup(b *applyGroup) {
 	dir := &openDir{root: rc.root}
 	defer dir.leave()
@@ -138,10 +152,12 @@ func (rc *receiver) writeGroup(b *applyGroup) {
 			w.temp = transfer.HashedName(rc.folder.TempName(), w.entry.Content)
 		case w.bundle != nil || w.data != nil:
 			w.temp = rc.folder.TempName() + folder.Partial
-		default: // it needs no content, or that is fetched
+		default: // The version needs no content, or its content is already fetched.
 			continue
 		}
-		switch { // a single file is adapted when it is put in place
+		// arrival describes what new files inherit at their destination. A single file of a group in place gets that
+		// later, when it is put.
+		switch {
 		case b.inPlace() && w.bundle != nil:
 			arrival = rc.folder.ArrivalAt(w.bundle.paths[0], false)
 		case b.inPlace():
@@ -167,7 +183,8 @@ func (rc *receiver) writeGroup(b *applyGroup) {
 			return
 		}
 	}
-	// Directories get their attributes last: a mode may forbid writing in them, and ACLs would be inherited.
+	// Directories get their attributes last. Their modes may forbid writing in them, and new files would inherit their
+	// ACLs.
 	for i, w := range slices.Backward(b.paths) {
 		if w.entry.IsDir() && !w.in.further && w.err == nil {
 			if b.err = rc.setStagedMetadata(w, i == 0, dir); b.err != nil {
@@ -180,14 +197,17 @@ func (rc *receiver) writeGroup(b *applyGroup) {
 	}
 }
 
-// namesClash reports whether a staged path could not be written because this disk takes its name for that of another.
-// Then nothing of the directory is staged: applied one by one, the second name is unstorable.
+// namesClash reports whether a staged path could not be written because this disk treats its name and an earlier one as
+// the same. The whole group is then given up. When the paths are applied one by one, the second is found to be
+// unstorable.
 func namesClash(err error) bool { return errors.Is(err, fs.ErrExist) }
 
+// writeGroupPath creates one file, link or directory at w.temp. top is true if w.temp is not inside a staged directory.
+// A file inside one that was already fetched is moved there.
 func (rc *receiver) writeGroupPath(w *groupPath, top bool, dir *openDir) (err error) {
 	e, in := w.entry, w.in
 	switch {
-	case in.further && !top: // its directory is written already
+	case in.further && !top: // The directory of a further bundle is already staged.
 		return nil
 	case e.Kind != merkle.File:
 		if err := rc.reservations.Take(needOf(e, 0)); err != nil {
@@ -221,7 +241,8 @@ func makeStagedDir(root *safefs.Root, w *groupPath, top bool) error {
 	if err := root.Mkdir("build.mkdir", w.temp, 0o700); err != nil || !top {
 		return err
 	}
-	if w.in.further && w.bundle != nil { // its files go into the existing directory
+	// The files of a further bundle go into a directory that already exists, and get its rights.
+	if w.in.further && w.bundle != nil {
 		return root.InheritRights("apply.rights", w.temp, w.bundle.paths[0])
 	}
 	return root.InheritRights("apply.rights", w.temp, w.in.path)
@@ -239,7 +260,8 @@ func (rc *receiver) writeSmall(dir *openDir, temp string, e *merkle.Entry, data 
 	return disk, err
 }
 
-// removeStagedFile removes the rest of a file that could not be written: it must not be renamed into the folder.
+// removeStagedFile removes what is left of a file whose writing has failed, so that it does not enter the folder with
+// its directory.
 func (rc *receiver) removeStagedFile(temp string) error {
 	return folder.IgnoreMissing(rc.root.Remove("build.remove", temp))
 }
@@ -247,8 +269,9 @@ func (rc *receiver) removeStagedFile(temp string) error {
 // stagedLabels are the fault labels for the attributes of staged directories.
 var stagedLabels = folder.Labels{Owner: "build.owner", Xattrs: "build.xattrs", Chmod: "build.chmod"}
 
-// setStagedMetadata sets the attributes and mtime of a staged directory. The top one must stay writable for its owner
-// until it is in place: a rename into another directory changes it (rename(2): EACCES).
+// setStagedMetadata sets the attributes and the mtime of a staged directory. The top directory must stay writable for
+// its owner until it is in place, because renaming a directory into another one updates its ".." entry (EACCES in
+// rename(2)). If its mode forbids that, its attributes are set afterwards.
 func (rc *receiver) setStagedMetadata(w *groupPath, top bool, dir *openDir) (err error) {
 	const writable = 0o700
 	w.late = top && w.entry.Mode&writable != writable
@@ -257,7 +280,8 @@ func (rc *receiver) setStagedMetadata(w *groupPath, top bool, dir *openDir) (err
 		w.disk, err = rc.folder.FinishPlain(dir.OwnDir, w.entry, w.in.dirMTime)
 		return err
 	}
-	if w.late { // it is recorded with those that it was created with
+	// Until then, the record has the attributes that the directory was created with.
+	if w.late {
 		err = rc.folder.ReadBack(w.temp, folder.AspectAttributes, &w.disk)
 	} else {
 		err = rc.folder.PutAttributes(stagedLabels, w.temp, w.entry, &w.disk)

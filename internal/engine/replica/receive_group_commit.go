@@ -16,7 +16,11 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// flushGroup logs the intents of a written group, and commits it when both are durable.
+// This file has the last two stages of a group: the flush, and the commit of a staged directory. receive_group.go
+// explains groups.
+
+// flushGroup logs the intents of a group that was written, and commits it once the contents and the intents are
+// durable.
 func (rc *receiver) flushGroup(b *applyGroup) {
 	if b.inPlace() {
 		rc.takeContents(b)
@@ -32,6 +36,8 @@ func (rc *receiver) flushGroup(b *applyGroup) {
 		return
 	}
 	rc.flusher.Add(flush.Request{Paths: b.toFlush(), Bytes: b.bytes, Done: func(err error) {
+		// The loop has gone on during the flush, and may have found local changes at these paths. So they are checked
+		// again.
 		b.err, b.damaged = err, err != nil
 		if err == nil {
 			b.err = rc.checkGroup(b)
@@ -55,7 +61,8 @@ func (b *applyGroup) toFlush() (paths []string) {
 	return paths
 }
 
-// commitGroup renames b into place and adds it to the tree. If anything has interfered, it dissolves b.
+// commitGroup puts the files of b in place and adds them to the tree. If that fails for a staged directory, its
+// versions are applied one by one.
 func (rc *receiver) commitGroup(b *applyGroup) {
 	if b.inPlace() {
 		rc.commitInPlace(b)
@@ -74,9 +81,10 @@ func (rc *receiver) commitGroup(b *applyGroup) {
 	rc.enterStaged(b)
 }
 
-// checkGroup returns an error if the paths or rules of b have changed since it was planned.
+// checkGroup returns an error if a staged directory may no longer be put in place: its parent is gone, or a local
+// change or another version has appeared at one of its paths.
 func (rc *receiver) checkGroup(b *applyGroup) error {
-	if b.inPlace() { // each path is checked when it is committed
+	if b.inPlace() { // Each path is checked when it is committed.
 		return nil
 	}
 	dir := dirOf(b.top)
@@ -124,11 +132,12 @@ func (rc *receiver) intendGroup(b *applyGroup) error {
 	return rc.placer.Intend(intents...)
 }
 
-// putStaged renames b into place.
+// putStaged renames a staged directory into place. It first registers the files as this node's own writes, so that
+// their events are not taken for local changes. The rename fails if the user has created that name meanwhile.
 func (rc *receiver) putStaged(b *applyGroup) error {
 	note := func(path string, d index.Disk) {
 		rc.applier.noteOwnWrite(path, d)
-		rc.ownWrites.Renamed(path, d.CTime) // the rename of a directory leaves the ctimes of its files as they are
+		rc.ownWrites.Renamed(path, d.CTime) // Renaming a directory does not change the ctimes of its files.
 	}
 	for _, w := range b.paths {
 		if w.err == nil && !w.entry.IsDir() {
@@ -143,7 +152,8 @@ func (rc *receiver) putStaged(b *applyGroup) error {
 	return rc.placer.Add("build.land", b.temp, b.top)
 }
 
-// enterStaged adds the paths of b to the tree, now that it is in place. Those that failed continue alone.
+// enterStaged adds the paths of a staged directory to the records and the tree, after it was put in place. The paths
+// whose writing has failed return to the queue, and are applied alone.
 func (rc *receiver) enterStaged(b *applyGroup) {
 	now := time.Now()
 	for _, w := range b.paths {
@@ -193,8 +203,9 @@ func (rc *receiver) enterStaged(b *applyGroup) {
 	}
 }
 
-// noteMTimeSet remembers the stat of a staged directory that has an old mtime. Removing a name would change that mtime, so
-// its event needs no scan of each name.
+// noteMTimeSet remembers the stat of a staged directory, if its synced mtime is well in the past. Adding or removing a
+// name would set the mtime to the present. So while the stat is the same, the directory's event needs no scan of its
+// files. renamed is true for the top directory, whose ctime the rename has changed.
 func (rc *receiver) noteMTimeSet(w *groupPath, renamed bool, now time.Time) {
 	d := w.disk
 	if d.Kind != merkle.Dir || now.Sub(time.Unix(0, d.MTime)) < max(changecheck.Racy, time.Duration(rc.tick)) || w.in.dirMTime == 0 {
@@ -212,7 +223,8 @@ func (rc *receiver) noteMTimeSet(w *groupPath, renamed bool, now time.Time) {
 func (rc *receiver) dissolveStaged(b *applyGroup) {
 	rc.forgetStaged(b)
 	b.closed = true
-	for _, in := range rc.at(b.top).incoming { // a later version of the directory would wait for the same files
+	// No version of this directory is staged again, because it would wait for the same files.
+	for _, in := range rc.at(b.top).incoming {
 		in.alone = true
 	}
 	for _, w := range b.paths {
@@ -221,6 +233,7 @@ func (rc *receiver) dissolveStaged(b *applyGroup) {
 	}
 }
 
+// forgetStaged clears the flag beingStaged of the directories of b.
 func (rc *receiver) forgetStaged(b *applyGroup) {
 	for _, w := range b.paths {
 		if rc.at(w.in.path).staged == b {
@@ -229,7 +242,9 @@ func (rc *receiver) forgetStaged(b *applyGroup) {
 	}
 }
 
-// dismantleStaged removes a written group that cannot be committed, but keeps its files as temporary files.
+// dismantleStaged removes the temporary directory of a group that cannot be committed. It first moves the files out and
+// hands them to their versions, so that they need not be fetched again. After a failed flush they cannot be trusted,
+// and are dropped.
 func (rc *receiver) dismantleStaged(b *applyGroup) {
 	for _, w := range b.paths {
 		if w.entry.Kind != merkle.File || w.err != nil || w.disk.Kind == 0 {
@@ -244,7 +259,7 @@ func (rc *receiver) dismantleStaged(b *applyGroup) {
 		if err == nil {
 			w.in.content = placer.Written(temp, w.disk, w.blocks)
 		} else {
-			w.in.content.Take() // it was moved into b, and is fetched again
+			w.in.content.Take() // The file is removed with the directory, and must be fetched again.
 		}
 	}
 	rc.temps.RemoveTreeOrRetry(b.temp)

@@ -17,16 +17,20 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// The creations, replacements and deletions of files that are ready in one turn form groups, however they were
-// announced. So do the changes of their modes and dates. A group saves work, and decides nothing: at its commit,
-// reconcile.Next is asked about each version again, and the placer makes all of its checks.
+// This file has the groups whose directories already exist (see receive_group.go). They consist of the small files that
+// are ready in one turn to be created, replaced or deleted, or to get another mode or date, however they were
+// announced.
+//
+// A group only saves work, and decides nothing. The user may change a file while the group is written and flushed. So
+// the commit asks reconcile.Next about each version again, and the placer makes all of its usual checks.
 
 const (
-	minForGroups = 4   // incoming paths
-	maxInPlace   = 128 // files from which a group is full: an edit may have to wait for its commit
+	minForGroups = 4   // groups are formed only while at least this many paths have incoming versions
+	maxInPlace   = 128 // a group is full at this many files, because an edit may have to wait for its commit
 )
 
-// joinsGroup adds a version to a group, if its next step is a plain change of one file.
+// joinsGroup adds a version to the group that is being formed, and reports whether it did. The version's next step s
+// must be to write its inline content or to put it in place, and the version must suit a group.
 func (rc *receiver) joinsGroup(in *incoming, s reconcile.Step, f *reconcile.Facts) bool {
 	writes := s.Do == reconcile.DoFetch && s.For == 0 && f.Incoming.Inline
 	if !writes && s.Do != reconcile.DoPut || !rc.suitsGroup(in, s.Plan, f) {
@@ -43,14 +47,16 @@ func (rc *receiver) joinsGroup(in *incoming, s reconcile.Step, f *reconcile.Fact
 	return true
 }
 
-// suitsGroup reports whether a version joins a group once its content is here.
+// suitsGroup reports whether a version may join a group once its content is here. That must be its first try, and it
+// must be a plain change and a part of bulk work. A user's recent edit is applied alone, which takes less time.
 func (rc *receiver) suitsGroup(in *incoming, plan reconcile.Plan, f *reconcile.Facts) bool {
 	firstTry := in.phase == phaseQueued && !in.alone && !in.failed() && in.local == 0
 	isBulk := !in.edit && rc.paths.count(inbound) >= minForGroups
 	return firstTry && isBulk && rc.isPlainChange(in, plan, f)
 }
 
-// alreadyHasContent reports whether the file at the path of a version has its content already.
+// alreadyHasContent reports whether the local file already has the content of the incoming version, so that only its
+// metadata can differ.
 func alreadyHasContent(in *incoming, f *reconcile.Facts) bool {
 	return in.theirs.Live() && f.LocalState.Content
 }
@@ -66,17 +72,20 @@ func (rc *receiver) isPlainChange(in *incoming, plan reconcile.Plan, f *reconcil
 		return false
 	case !plain(mine) || !plain(in.theirs) || p.LastWritten != 0 && p.LastWritten != merkle.File || p.Unstorable:
 		return false
-	case p.LastWritten == 0 && (alreadyHasContent(in, f) || !in.theirs.Live()): // no file comes or goes
+	case p.LastWritten == 0 && (alreadyHasContent(in, f) || !in.theirs.Live()):
+		// There is no file here, and none has to be written.
 		return false
 	case alreadyHasContent(in, f) && (!mine.Live() || mine.Mode == in.theirs.Mode && mine.MTime == in.theirs.MTime):
 		return false
-	case alreadyHasContent(in, f) && rc.readOnly.Len() > 0: // the file may be marked as locked, and get its mode back first
+	case alreadyHasContent(in, f) && rc.readOnly.Len() > 0:
+		// The file may have been made read-only to show a lock, and may have to get its mode back first.
 		return false
 	}
 	return !rc.affectsOthers(in.path) && !rc.at(dirOf(in.path)).is(noRenames) && rc.allows(groupInPlace, in.path)
 }
 
-// affectsOthers reports whether a change of the file at path may change what is to be done about files that exist.
+// affectsOthers reports whether a change at path can alter the decisions about other files, as the change of a rule
+// file, a conflict copy, one of git's files or a database's journal can.
 func (rc *receiver) affectsOthers(path string) bool {
 	_, inGit := reconcile.GitFile(path)
 	_, name := merkle.SplitPath(path)
@@ -84,14 +93,15 @@ func (rc *receiver) affectsOthers(path string) bool {
 	return inGit || isCopy || rc.catalog.AffectsRules(path) || appfiles.MayFollow(path)
 }
 
-// bundleJoinsInPlace is bundleJoins for a directory that has to be in place.
+// bundleJoinsInPlace reports whether the bundle of in may be applied as a part of a group, into a directory that
+// already exists and has no pending change.
 func (rc *receiver) bundleJoinsInPlace(in *incoming) bool {
 	inPlace := rc.tree.Kind(in.path) == merkle.Dir && rc.catalog.CurrentDisk(in.path).Kind == merkle.Dir &&
 		!rc.at(in.path).is(unpublished|deletePending|keptNonEmpty|noRenames)
 	return inPlace && !slices.ContainsFunc(in.bundle.paths, rc.affectsOthers) && rc.bundleJoins(in, groupInPlace)
 }
 
-// groupWithRoom returns the group that is being formed.
+// groupWithRoom returns the group that is being formed. If that is full, it closes it and begins a new one.
 func (rc *receiver) groupWithRoom() *applyGroup {
 	if b := rc.forming; b != nil && (len(b.paths)+b.bundled >= maxInPlace || b.bytes >= maxStagedBytes) {
 		rc.closeForming()
@@ -103,6 +113,7 @@ func (rc *receiver) groupWithRoom() *applyGroup {
 	return rc.forming
 }
 
+// closeForming closes the group that is being formed, if there is one.
 func (rc *receiver) closeForming() {
 	if b := rc.forming; b != nil {
 		rc.forming = nil
@@ -121,7 +132,7 @@ func (rc *receiver) prepareHistory(b *applyGroup) {
 	}
 }
 
-// takeContents gives the versions of a group the files that were written for them.
+// takeContents hands the temporary files that the worker has written to their versions, and frees the inline data.
 func (rc *receiver) takeContents(b *applyGroup) {
 	for _, w := range b.paths {
 		if w.fromData && w.err == nil {
@@ -135,7 +146,8 @@ func (rc *receiver) takeContents(b *applyGroup) {
 	}
 }
 
-// intendAhead logs the intent of a version before its flush. The commit logs it again: see Prepared.NeedsFlush.
+// intendAhead logs the intent of a version early, so that the group's flush makes it durable. The commit prepares the
+// put again, and then needs no flush of its own: see placer.Prepared.NeedsFlush.
 func (rc *receiver) intendAhead(in *incoming) error {
 	if rc.flusher == nil {
 		return nil
@@ -153,7 +165,8 @@ func (rc *receiver) intendAhead(in *incoming) error {
 	return err
 }
 
-// commitInPlace applies what is still to be applied of a group. The rest returns to the queue.
+// commitInPlace applies those versions of a flushed group that are still queued and have not failed. Each version that
+// it does not apply stays in the queue, and is then tried alone.
 func (rc *receiver) commitInPlace(b *applyGroup) {
 	var singles []*incoming
 	for _, w := range b.paths {
@@ -180,14 +193,16 @@ func (rc *receiver) commitInPlace(b *applyGroup) {
 			singles = append(singles, in)
 		}
 	}
-	if rc.o.CacheSize > 0 { // see keepSuperseded, which needs the time at which a file enters the history
+	// With a cache, files must enter the history at once and not on a worker, because keepSuperseded needs that time.
+	if rc.o.CacheSize > 0 {
 		rc.putGroupFiles(singles)
 	} else {
 		rc.temps.ArchiveBeside(func() { rc.putGroupFiles(singles) })
 	}
 }
 
-// putGroupFiles applies versions whose contents and intents are durable.
+// putGroupFiles applies versions whose contents and intents are durable. It prepares all puts first, so that their
+// intents are logged in one write. After a put has failed, it leaves the rest to the queue.
 func (rc *receiver) putGroupFiles(versions []*incoming) {
 	now, puts := time.Now(), make([]placer.Prepared, len(versions))
 	rc.bases.CountNew(len(versions), now)
@@ -204,11 +219,14 @@ func (rc *receiver) putGroupFiles(versions []*incoming) {
 		if err != nil || p.Does == placer.Nothing || at.first() != in || at.is(unpublished) {
 			continue
 		}
-		if p.Does == placer.SetMetadata && !rc.isUntouched(in.path, nil) { // unlike a swap, it cannot be undone
+		// The user may have written the file since the put was prepared. A swap would detect that and be undone, but a
+		// change of metadata cannot, so check again.
+		if p.Does == placer.SetMetadata && !rc.isUntouched(in.path, nil) {
 			continue
 		}
 		in.away = ""
-		if err = rc.applier.commitVersion(in, p, nil); err != nil { // what it has scanned may concern the others
+		// The failed put may have scanned paths and found changes that concern the other versions, so err stays set.
+		if err = rc.applier.commitVersion(in, p, nil); err != nil {
 			rc.applier.blocked(in, err, now)
 			continue
 		}
@@ -217,7 +235,8 @@ func (rc *receiver) putGroupFiles(versions []*incoming) {
 	}
 }
 
-// filesAt returns the path of each version that may displace a file there, and "" for the others.
+// filesAt returns, for each version, its path if it replaces or deletes a file there, and "" otherwise. Those files
+// must be checked for writers.
 func (rc *receiver) filesAt(versions []*incoming) []string {
 	paths := make([]string, len(versions))
 	for i, in := range versions {
@@ -228,8 +247,9 @@ func (rc *receiver) filesAt(versions []*incoming) []string {
 	return paths
 }
 
-// prepareInGroup prepares the put of a version, if that is still its next step. Otherwise the result does nothing.
-// closed is the stat of its file, if that is known to have no writer.
+// prepareInGroup prepares the put of a version, if that is still its next step and the file is unchanged. Otherwise it
+// returns the zero value, whose action is placer.Nothing. closed is the stat of the file if it is known to have no
+// writer, or nil.
 func (rc *receiver) prepareInGroup(in *incoming, closed *safefs.Info, now time.Time) (none placer.Prepared) {
 	if rc.at(in.path).first() != in {
 		return none
@@ -251,8 +271,8 @@ func (rc *receiver) prepareInGroup(in *incoming, closed *safefs.Info, now time.T
 	return none
 }
 
-// isUntouched reports whether verifyUnchanged would surely accept a path. Unlike that, it starts no scan. known is the
-// path's stat, or nil.
+// isUntouched reports whether path is on disk exactly as recorded, so that verifyUnchanged would accept it. Unlike
+// verifyUnchanged, it starts no scan if the path differs. known is the path's stat, or nil.
 func (rc *receiver) isUntouched(path string, known *safefs.Info) bool {
 	var info safefs.Info
 	var err error
@@ -267,8 +287,8 @@ func (rc *receiver) isUntouched(path string, known *safefs.Info) bool {
 	return rc.isAbsent(path, err)
 }
 
-// putBundle renames the written files of a further bundle into their directory. It never replaces a file: those that
-// cannot be renamed continue alone.
+// putBundle renames the written files of a further bundle into their directory. It never replaces a file, since the
+// user may have created the name meanwhile. A file that cannot be renamed is applied alone later.
 func (rc *receiver) putBundle(w *groupPath) {
 	written, placed := w.written, newBundled(len(w.written.Files))
 	for i, temp := range written.Files.Paths(w.temp) {
@@ -288,7 +308,8 @@ func (rc *receiver) putBundle(w *groupPath) {
 		placed.add(path, written.Files[i], disk, written.Blocks(i), written.contents[i])
 	}
 	w.written = placed
-	if len(placed.Files) > 0 { // for the directory's mtime
+	// The directory's mtime needs only the newest file to be reported.
+	if len(placed.Files) > 0 {
 		last := slices.MaxFunc(placed.Files, func(f, g merkle.BundledFile) int { return cmp.Compare(f.MTime, g.MTime) })
 		in := w.bundle.version(merkle.Join(w.in.path, last.Name))
 		rc.applier.noteApplied(in, nil, in.theirs)

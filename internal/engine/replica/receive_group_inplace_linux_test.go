@@ -9,7 +9,7 @@ import (
 )
 
 // The files of a group are checked only when it is committed.
-func TestUnseenEditAndOpenFileAmongManyReplaced(t *testing.T) {
+func TestGroupSparesEditedAndOpenFiles(t *testing.T) {
 	t.Parallel()
 	a, b, w := returningNode(t)
 	const edited, open = "d1/f1", "d2/f59"

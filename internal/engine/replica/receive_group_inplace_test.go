@@ -40,7 +40,7 @@ func returningNode(t *testing.T) (a, b *node, w *wire) {
 	return a, b, w
 }
 
-func TestKilledWhileManyFilesAreReplaced(t *testing.T) {
+func TestGroupOfReplacementsSurvivesAKill(t *testing.T) {
 	t.Parallel()
 	for _, label := range []safefs.Label{"fetch.complete", "apply.swap", "history.move"} {
 		t.Run(string(label), func(t *testing.T) {
@@ -71,7 +71,7 @@ func TestKilledWhileManyFilesAreReplaced(t *testing.T) {
 }
 
 // A user writes to a file while its group is being committed. The peer's date must not be put on the new content.
-func TestEditAmongManyDatesChanged(t *testing.T) {
+func TestGroupDoesNotSetAPeersDateOnANewEdit(t *testing.T) {
 	t.Parallel()
 	texts := manyTexts("")
 	a, b := startNode(t, "a", texts), startNode(t, "b", nil)

@@ -8,10 +8,16 @@ import (
 	"resonate/internal/reconcile"
 )
 
-// The group of a new directory gathers all that is announced below it. So no program sees a part of it, and it needs
-// one rename and one event. A directory with maxStaged entries or more is created at once; its contents form groups.
+// This file gathers the group of a new directory (see receive_group.go). The group collects all versions that are
+// announced below the directory, so that no program sees a part of it, and it needs only one rename.
+//
+// The directory's announcement says how many entries it has. The group is closed when all have arrived, when it reaches
+// maxStagedBytes, or after a timeout. A version that cannot be staged bypasses the group: it counts as arrived, and is
+// applied alone afterwards. A directory with maxStaged entries or more is created at once, and its contents form their
+// own groups.
 
-// bypassStaged notes that in is applied apart from its group. After a rule file, all other paths are too.
+// bypassStaged records that in, which is below a staged directory, is applied alone. If in is a rule file, the whole
+// group is given up, because the rules may change what happens to the other paths.
 func (rc *receiver) bypassStaged(in *incoming) {
 	b := rc.paths.stagedParent(in)
 	if rc.catalog.HasRules(in.path) {
@@ -19,12 +25,12 @@ func (rc *receiver) bypassStaged(in *incoming) {
 		return
 	}
 	b.arrived[in.path] = true
-	delete(b.fetch, in.path) // an earlier version may have failed there
+	delete(b.fetch, in.path) // The fetch of an earlier version of this path may have failed.
 	rc.noteArrival(b)
 }
 
-// fetchForStaged starts to fetch a file for a group. It returns false if the file must be applied alone: the same
-// content is on its way to another path, which may wait for this directory.
+// fetchForStaged starts to fetch a file for the group of its directory. joins is false if the file must be applied
+// alone. That is so if the same content is being fetched for another path, which may in turn wait for this directory.
 func (rc *receiver) fetchForStaged(in *incoming) (joins bool, err error) {
 	if err = rc.applier.fetch(in); errors.As(err, new(obstacle)) {
 		rc.bypassStaged(in)
@@ -42,7 +48,7 @@ func (rc *receiver) gatherInStaged(in *incoming, plan reconcile.Plan) {
 	rc.noteArrival(b)
 }
 
-// beginStaged begins to gather the contents of a new directory.
+// beginStaged starts the group of the new directory in.
 func (rc *receiver) beginStaged(in *incoming, plan reconcile.Plan) {
 	b := &applyGroup{
 		top: in.path, expected: int(in.below) + 1, begun: time.Now(), lastArrival: time.Now(), arrived: make(map[string]bool), fetch: make(map[string]bool),
@@ -53,6 +59,7 @@ func (rc *receiver) beginStaged(in *incoming, plan reconcile.Plan) {
 	rc.loop.WakeIn(gatherPause)
 }
 
+// joinStaged adds a version to b. A directory is marked as staged, so that the versions below it join b too.
 func (rc *receiver) joinStaged(b *applyGroup, in *incoming, plan reconcile.Plan) {
 	in.phase = phaseStaged
 	b.arrived[in.path] = true
@@ -61,7 +68,7 @@ func (rc *receiver) joinStaged(b *applyGroup, in *incoming, plan reconcile.Plan)
 		return
 	}
 	rc.paths.setStaged(in.path, b)
-	rc.resume(in.path) // for the versions that wait for this directory
+	rc.resume(in.path) // The versions that wait for this directory can join now.
 	for _, later := range rc.at(in.path).incoming[1:] {
 		if later.further && later.bundle != nil && !later.inProgress() {
 			rc.gatherFurther(b, later)
@@ -69,7 +76,8 @@ func (rc *receiver) joinStaged(b *applyGroup, in *incoming, plan reconcile.Plan)
 	}
 }
 
-// noteBypassed notes that a version below a group was handled alone, perhaps in an ignored directory.
+// noteBypassed counts a version that was handled alone, for example in an ignored directory, as arrived in the group
+// above it. The group would otherwise wait for it until its timeout.
 func (rc *receiver) noteBypassed(in *incoming) {
 	if rc.paths.count(beingStaged) == 0 || !in.theirs.Live() {
 		return
@@ -83,7 +91,7 @@ func (rc *receiver) noteBypassed(in *incoming) {
 	}
 }
 
-// noteArrival notes that a path of b has arrived, and closes b if it is complete or large enough.
+// noteArrival restarts the timeout of b after a path has arrived, and closes b if it is complete or large enough.
 func (rc *receiver) noteArrival(b *applyGroup) {
 	b.lastArrival = time.Now()
 	if (len(b.arrived)+b.bundled >= b.expected && len(b.fetch) == 0) || b.bytes >= maxStagedBytes {
@@ -91,7 +99,8 @@ func (rc *receiver) noteArrival(b *applyGroup) {
 	}
 }
 
-// closeStagedDirs closes the staged directories that have waited long enough, or that a move into them waits for.
+// closeStagedDirs closes each gathering group whose timeout has passed. It also closes a group at once if a queued move
+// has its target in that directory, and so waits for it.
 func (rc *receiver) closeStagedDirs(now time.Time) {
 	rc.gathering = slices.DeleteFunc(rc.gathering, func(b *applyGroup) bool { return b.closed })
 	for _, b := range rc.gathering {

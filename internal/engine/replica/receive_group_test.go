@@ -136,8 +136,9 @@ func TestDirectoryAppearsWhole(t *testing.T) {
 	}
 }
 
-// TestUserMakesTheDirectoryMeanwhile has a user make a directory of the same name before the peer's is put in place.
-func TestUserMakesTheDirectoryMeanwhile(t *testing.T) {
+// TestStagedDirectoryDoesNotReplaceOneTheUserHasMade has a user make a directory of the same name before the peer's is
+// put in place.
+func TestStagedDirectoryDoesNotReplaceOneTheUserHasMade(t *testing.T) {
 	t.Parallel()
 	tr := newDirectory(20)
 	a, b := startNode(t, "a", nil), startNode(t, "b", nil)
@@ -168,8 +169,9 @@ func TestUserMakesTheDirectoryMeanwhile(t *testing.T) {
 	b.wantNothingTemporary()
 }
 
-// TestBuildWithExceptions has directories in which not everything can be put in place with them.
-func TestBuildWithExceptions(t *testing.T) {
+// TestStagedDirectoryArrivesAlthoughSomePathsCannotBeStaged has directories in which not everything can be put in place
+// with them.
+func TestStagedDirectoryArrivesAlthoughSomePathsCannotBeStaged(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("0123456789abcdef", maxStagedFile/16+1)
 	fails := func(l safefs.Label) func(b *node) {
@@ -239,8 +241,8 @@ func (n *node) rootHash() (h [32]byte) {
 	return h
 }
 
-// TestBuildDoesNotWaitForever has a peer tell of more in a directory than it then announces.
-func TestBuildDoesNotWaitForever(t *testing.T) {
+// TestStagedDirectoryDoesNotWaitForeverForMissingEntries has a peer tell of more in a directory than it then announces.
+func TestStagedDirectoryDoesNotWaitForeverForMissingEntries(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", nil)
 	l := newLiar(n, 0x11)
@@ -258,9 +260,9 @@ func TestBuildDoesNotWaitForever(t *testing.T) {
 	until(t, "d/late is there", func() bool { return n.tree()["d/late"] == "y" })
 }
 
-// TestDirectoryChangesWhenItIsLetOut has a new directory change in the moment in which the lock comes for which it
-// waits: what lies in it is not let out before it.
-func TestDirectoryChangesWhenItIsLetOut(t *testing.T) {
+// TestContentsWaitForADirectoryThatChangesAsItsLockArrives has a new directory change in the moment in which the lock
+// comes for which it waits: what lies in it is not let out before it.
+func TestContentsWaitForADirectoryThatChangesAsItsLockArrives(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", nil)
 	_, open, pass := fakepeer.OpenBarrier(t)
@@ -302,9 +304,9 @@ func TestFileWaitsForItsDirectory(t *testing.T) {
 	})
 }
 
-// TestDirectoryInAFilesPlaceForAMoment has the node find something in a directory that stands where a file was. The
-// file is back before that is published. Peers that heard of it would make a conflict copy of the file.
-func TestDirectoryInAFilesPlaceForAMoment(t *testing.T) {
+// TestDirectoryThatBrieflyReplacesAFileIsNotPublished has the node find something in a directory that stands where a
+// file was. The file is back before that is published. Peers that heard of it would make a conflict copy of the file.
+func TestDirectoryThatBrieflyReplacesAFileIsNotPublished(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", tree{"f": "text"})
 	until(t, "the file is agreed", func() bool { return n.entry("f").Live() })
@@ -323,9 +325,9 @@ func TestDirectoryInAFilesPlaceForAMoment(t *testing.T) {
 	holds(t, tree{"f": "text"}, n)
 }
 
-// TestWhatWaitedJoinsItsDirectories has a new directory come while the one that it is in is being written. When that is
-// in place, all of it is put together at once, and not when what waits is looked at again.
-func TestWhatWaitedJoinsItsDirectories(t *testing.T) {
+// TestWaitingSubdirectoryIsStagedOnceItsParentIsInPlace has a new directory come while the one that it is in is being
+// written. When that is in place, all of it is put together at once, and not when what waits is looked at again.
+func TestWaitingSubdirectoryIsStagedOnceItsParentIsInPlace(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", nil)
 	written := make(chan struct{})
@@ -357,8 +359,8 @@ func TestWhatWaitedJoinsItsDirectories(t *testing.T) {
 	})
 }
 
-// TestKilledWhileBuilding kills the receiver before and after a new directory is put in place.
-func TestKilledWhileBuilding(t *testing.T) {
+// TestStagedDirectorySurvivesAKill kills the receiver before and after a new directory is put in place.
+func TestStagedDirectorySurvivesAKill(t *testing.T) {
 	t.Parallel()
 	tr := newDirectory(20)
 	for _, row := range []struct {

@@ -8,9 +8,11 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// This file applies a peer's move with one rename.
+// This file repeats a peer's move on this disk, with one rename. Package moves decides whether and when to do so,
+// through receive_notes.go.
 
-// mayApplyWhole reports whether no hold, ignore rule or command sets a part of an operation apart.
+// mayApplyWhole reports whether a peer's move or deletion may be applied to the subtree as a whole. It may not if a
+// part of the subtree is held, belongs to a command that may be undone, or is affected by ignore rules.
 func (rc *receiver) mayApplyWhole(op *treeOp) bool {
 	return rc.allows(applyTreeOp, op.tops()...) && !rc.scanner.ignoresPart(op.from, op.to, true) &&
 		(op.to == "" || !rc.scanner.exposesIgnored(op.from, op.to))
@@ -21,7 +23,8 @@ var (
 	errNotOnDisk   = errors.New("the old name, or the directory of the new one, is not on this disk")
 )
 
-// move renames op.from to op.to if that is free. Unpublished changes below it are published under their new names.
+// move renames op.from to op.to on disk and in the tree, unless op.to is taken. Unpublished local changes below op.from
+// move along, and are published under their new names.
 func (rc *receiver) move(op *treeOp) error {
 	rec := rc.catalog.Record(op.from)
 	dir := dirOf(op.to)
@@ -38,9 +41,11 @@ func (rc *receiver) move(op *treeOp) error {
 		return nil
 	case rec == nil || rec.Disk().Kind != rc.tree.Get(op.from).Kind || (dir != "" && rc.catalog.CurrentDisk(dir).Kind != merkle.Dir):
 		return errNotOnDisk
-	case rec.Kind == merkle.File && (rc.applier.inOpenDatabase(op.from) || rc.applier.inOpenDatabase(op.to)): // SQLite finds them by name
+	case rec.Kind == merkle.File && (rc.applier.inOpenDatabase(op.from) || rc.applier.inOpenDatabase(op.to)):
+		// SQLite finds a journal by the name of its database, so neither may be renamed while the database is open.
 		return safefs.ErrInUse
 	}
+	// The user may have replaced the source since the last scan. A file or directory with another inode must not move.
 	info, err := rc.root.Lstat(op.from)
 	if err != nil || folder.KindOf(info.Kind) != rec.Disk().Kind || info.Inode != rec.Disk().Inode {
 		return errChangedHere
@@ -49,7 +54,8 @@ func (rc *receiver) move(op *treeOp) error {
 	if err != nil {
 		return err
 	}
-	if rc.ownWrites.Drop(op.from); rc.tree.HasLive(op.from) { // a user may undo the move: those events must count
+	// Forget this node's own writes at the old name. The user may rename it back, and those events must not be skipped.
+	if rc.ownWrites.Drop(op.from); rc.tree.HasLive(op.from) {
 		rc.ownWrites.DropBelow(op.from)
 	}
 	if rec.Disk().Kind != merkle.Dir {
@@ -69,7 +75,8 @@ func (rc *receiver) move(op *treeOp) error {
 	rc.applier.noteNameChanged(op.from)
 	rc.applier.noteNameChanged(op.to)
 	rc.scanMoved(op)
-	// The event of a change of its attributes names the old path.
+	// The user may have changed the attributes just before the rename. That event names the old path, and finds
+	// nothing.
 	if info, err := rc.root.Lstat(op.to); err == nil && !rc.scanner.attributesAsRecorded(op.to, info) {
 		rc.markForScan(op.to)
 	}
@@ -78,13 +85,15 @@ func (rc *receiver) move(op *treeOp) error {
 	return nil
 }
 
-// notDoneAsOne logs why an operation is applied in parts, and returns false. The parts report their own problems.
+// notDoneAsOne logs why an operation has to be applied path by path, and returns false. It reports no problem, because
+// each path reports its own.
 func (rc *receiver) notDoneAsOne(op *treeOp, cause error) bool {
 	rc.log.Debug("not applied as one operation", "from", op.from, "to", op.to, "cause", cause)
 	return false
 }
 
-// scanMoved scans the unpublished changes of a moved subtree under their new names.
+// scanMoved drops the pending changes below the old name of a move, and schedules scans of their new names. It does the
+// same for the files that were being read.
 func (rc *receiver) scanMoved(op *treeOp) {
 	covers := folder.Below(op.from)
 	var again []string
@@ -115,7 +124,8 @@ func (rc *receiver) isCaseRename(op *treeOp) bool {
 	return errors.As(err, &other) && other.Asked == op.to && other.Found == op.from
 }
 
-// movesInTreeOnly reports whether a peer's move is that of a file which is not downloaded, to a directory that is here.
+// movesInTreeOnly reports whether a peer's move needs no rename on this disk: the file is not downloaded, neither name
+// exists here, and the directory of the target does.
 func (rc *receiver) movesInTreeOnly(op *treeOp) bool {
 	if dir := dirOf(op.to); !rc.isNotDownloaded(op.from) || dir != "" && rc.catalog.CurrentDisk(dir).Kind != merkle.Dir {
 		return false

@@ -17,9 +17,11 @@ import (
 	"resonate/syncproto"
 )
 
-// This file connects package moves to the replica: it follows the peers' renames.
+// This file implements moves.Host. Package moves queues the peers' renames and decides when to follow them, and its
+// comment explains the mechanism. The methods here check the pending work at the names of a move, and carry it out.
 
-// handleMove queues a peer's message of a move, as an exact note.
+// handleMove queues a peer's Move message. It becomes an exact note, which applies only if this node has the same
+// subtree as the sender had.
 func (rc *receiver) handleMove(p *peer, m *syncproto.Move) error {
 	if err := errors.Join(folder.Allowed(m.From), folder.Allowed(m.To)); err != nil {
 		return err
@@ -33,7 +35,7 @@ func (rc *receiver) handleMove(p *peer, m *syncproto.Move) error {
 	return nil
 }
 
-// A movesHost is the receiver as package moves needs it.
+// A movesHost implements moves.Host.
 type movesHost struct{ rc *receiver }
 
 func (h movesHost) Resume(path string) { h.rc.resume(path) }
@@ -53,14 +55,16 @@ func (h movesHost) PutNote(n *reconcile.MoveNote) {
 
 func (h movesHost) KnowsFolder() bool { return h.rc.catalog.Scanned() && !h.rc.unclean }
 
-// Delays lets local changes be published first if the decision depends on them: a deletion may be a part of another
-// move. An edit in a directory can just as well be published under its new name.
-// A message only must not overtake the versions that came before it.
+// Delays reports whether a move should wait for other work at its names. A note waits for the local changes on which
+// the decision to follow it depends. A local deletion, for example, may be half of a competing move. An edit inside a
+// directory does not delay a note that is not exact, because it can just as well be published under its new name. A
+// message waits only for incoming versions, which it must not overtake.
 func (h movesHost) Delays(n moves.Move) bool {
 	rc := h.rc
 	if n.IsMessage() {
 		return rc.paths.any(inbound, folder.Below(n.From, n.To))
 	}
+	// A directory above the target is about to be created.
 	for dir := dirOf(n.To); dir != ""; dir = dirOf(dir) {
 		if rc.at(dir).is(inbound|changedHere) && !rc.tree.Get(dir).IsDir() {
 			return true
@@ -73,6 +77,7 @@ func (h movesHost) Delays(n moves.Move) bool {
 	if rc.renames.Covers(n.From) || rc.renames.Covers(n.To) {
 		return true
 	}
+	// The user has just removed or renamed the source, and its event has not been handled yet.
 	if info, _ := rc.root.Lstat(n.From); info.Kind == 0 && rc.catalog.CurrentDisk(n.From).Kind != 0 && !rc.at(n.From).is(onHold) {
 		return true
 	}
@@ -93,6 +98,8 @@ func (h movesHost) Delays(n moves.Move) bool {
 	return false
 }
 
+// delaysAt reports whether the work at one path in the source of a move delays that move. Local edits do so only if
+// editsCount is set, or while the first scan is being judged.
 func (h movesHost) delaysAt(p *pathState, editsCount bool) bool {
 	switch c, in := p.change, p.first(); {
 	case c != nil:
@@ -108,7 +115,8 @@ func (h movesHost) FetchSuccessor(n *reconcile.MoveNote, by time.Time) (missing 
 	atOldName := folder.Below(n.From)
 	for path, p := range h.rc.paths.with(inbound) {
 		in := p.first()
-		isLate := !in.bundled && in.receivedAt.After(by) // a bundle's files are queued when it is opened
+		// The files of a bundle are queued only when it is opened, so their times say nothing.
+		isLate := !in.bundled && in.receivedAt.After(by)
 		if !atOldName(path) || !in.theirs.Live() || !n.SeenBy(in.theirs) || isLate {
 			continue
 		}
@@ -120,8 +128,8 @@ func (h movesHost) FetchSuccessor(n *reconcile.MoveNote, by time.Time) (missing 
 	return missing
 }
 
-// fetchesAhead reports whether the content of a version is being fetched, which it starts if it can. A failed fetch is
-// repeated after the move, which does not wait for that.
+// fetchesAhead starts to fetch the content of a successor's version, if it can, and reports whether that fetch is under
+// way. The move does not wait for a fetch that has failed: that one is retried after the move.
 func (h movesHost) fetchesAhead(in *incoming) bool {
 	rc := h.rc
 	if in.bundle != nil && in.bundle.contents == nil && !in.inProgress() {
@@ -130,7 +138,8 @@ func (h movesHost) fetchesAhead(in *incoming) bool {
 	}
 	isDue := in.theirs.Kind == merkle.File && !in.content.Ready() && !in.inProgress() && in.tries == 0
 	if isDue && rc.planner.keepsFileAt(in.path) {
-		if busy, ok := errors.AsType[obstacle](rc.applier.fetch(in)); ok && busy.path != "" { // it is on its way to another path
+		// The same content is being fetched for another path.
+		if busy, ok := errors.AsType[obstacle](rc.applier.fetch(in)); ok && busy.path != "" {
 			return true
 		}
 	}
@@ -160,6 +169,7 @@ func (h movesHost) Prepare(notes []*reconcile.MoveNote) error {
 	return h.rc.flusher.Now()
 }
 
+// treeOpOfNote returns the operation that repeats the move of a note.
 func treeOpOfNote(n *reconcile.MoveNote) *treeOp {
 	return &treeOp{from: n.From, to: n.To, state: n.State, stood: n.TargetState, by: n.By, noted: true, note: n}
 }
@@ -180,8 +190,9 @@ func (h movesHost) Rename(n moves.Move, plan reconcile.MovePlan, prepared bool, 
 	return op.carried, err
 }
 
-// separatesJournal reports whether path belongs to a database with a journal, and one of these is not as it was moved.
-// Then none follows. Each has its own note, and a journal corrupts any version but the one that it was written for.
+// separatesJournal reports whether following the move of path could pair a database with the wrong journal, which would
+// corrupt it. The database and its journals each have their own note. So if any of them differs from what the peer has
+// moved, none of the notes is followed.
 func (h movesHost) separatesJournal(path string) bool {
 	rc := h.rc
 	database := cmp.Or(rc.backlog.databaseOf(path), path)
@@ -196,7 +207,8 @@ func (h movesHost) separatesJournal(path string) bool {
 	return hasJournal && differs
 }
 
-// giveWay renames the target of a competing move to that of the winner, as a move of this node.
+// giveWay resolves two competing moves of one file or directory. from is the name that the losing move has given it
+// here. giveWay renames that to the winner's target, and publishes the rename as a move of this node.
 func (h movesHost) giveWay(from string, winner *reconcile.MoveNote) error {
 	rc, to := h.rc, winner.To
 	o, err := rc.beginMove(from, merkle.Token{})
@@ -213,6 +225,8 @@ func (h movesHost) giveWay(from string, winner *reconcile.MoveNote) error {
 	return nil
 }
 
+// rename carries out a move on disk and in the tree, unless a lock, git's order, a hold or an ignore rule forbids it.
+// from is the peer that has sent it, or nil.
 func (h movesHost) rename(op *treeOp, from *peer) error {
 	rc, covers := h.rc, folder.Below(op.from, op.to)
 	switch {
@@ -223,7 +237,8 @@ func (h movesHost) rename(op *treeOp, from *peer) error {
 	case !rc.mayApplyWhole(op), rc.paths.anyIncoming(func(in *incoming) bool { return len(in.from) == 0 && covers(in.path) }):
 		return errors.New("a part of it is held, ignored or being restored here")
 	}
-	rc.publisher.flushRenames() // while their directories have the noted names
+	// Unflushed renames are tracked by the names of their directories, which this move may change.
+	rc.publisher.flushRenames()
 	if err := rc.move(op); err != nil {
 		return err
 	}
@@ -253,7 +268,7 @@ func (h movesHost) Publish(plain, stamped []string) {
 func (h movesHost) Retire(versions []reconcile.NewPath) {
 	rc := h.rc
 	o, err := rc.begin(merkle.Token{})
-	if err != nil { // at worst, a peer brings the old names back
+	if err != nil { // At worst, a peer brings the old names back.
 		return
 	}
 	o.entered()
@@ -267,7 +282,9 @@ func (h movesHost) Heard(n *reconcile.MoveNote) {
 	rc := h.rc
 	rc.selection.RenamedByPeer(n.From, n.To, n.By)
 	source := rc.tree.Get(n.From)
-	mayStay := n.Kind != reconcile.Whole || source != nil && !source.IsDir() // a file, or moved already
+	// The source is a file or has already moved, or the rename is in parts. Only a directory that moves whole surely
+	// leaves its old name.
+	mayStay := n.Kind != reconcile.Whole || source != nil && !source.IsDir()
 	rc.pins.Move(n.From, n.To, !mayStay)
 	rc.cache.Recount()
 }

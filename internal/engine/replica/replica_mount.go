@@ -16,9 +16,11 @@ import (
 	"resonate/watcher"
 )
 
-// This file connects package mountlock to the mount and to the paths.
+// This file has the methods by which the mount takes locks and waits for fsync. They forward to package mountlock,
+// whose comment explains the mechanism. The file also implements mountlock.Host.
 
-// A PathLock is the right to change some paths, with the newest version of them in the folder.
+// A PathLock is the right to change some paths through the mount. When it is granted, the folder has their newest
+// versions.
 type PathLock = mountlock.PathLock
 
 // HoldOptions are the options of a request for a PathLock.
@@ -34,18 +36,18 @@ const (
 	ReachMost  = mountlock.ReachMost  // a majority of the voters has it
 )
 
-// The errors of Hold.
+// The errors of Acquire.
 var (
 	ErrHeld   = mountlock.ErrHeld   // another node holds the lock
 	ErrCutOff = mountlock.ErrCutOff // no majority can be reached, and the change must not be made without a lock
 
-	ErrDeadlock = mountlock.ErrDeadlock // an ErrHeld: that node shares the lock, and waits for this one
+	ErrDeadlock = mountlock.ErrDeadlock // an ErrHeld: another node shares the lock, and waits for this node
 	ErrArriving = mountlock.ErrArriving // a version is still on its way after HoldOptions.Brief
 )
 
-// Acquire returns when this node has the lock of all scopes, which are sorted, and the newest versions in them. If no
-// lock can be had, or the lock holder has gone away, it returns a PathLock without a lock. It does not do so with
-// o.Guaranteed, nor if the node is cut off and its Partition is ReadOnly.
+// Acquire returns when this node has the locks of all scopes, which must be sorted, and the newest versions of the
+// paths in them. If no lock can be had, or its holder has gone away, it returns a PathLock that has no cluster lock. It
+// fails instead if o.Guaranteed is set, or if the node is cut off and its partition policy is ReadOnly.
 func (r *Replica) Acquire(ctx context.Context, scopes []locking.Scope, o HoldOptions) (*PathLock, error) {
 	return r.mountLocks.Acquire(ctx, scopes, o)
 }
@@ -55,36 +57,38 @@ func (r *Replica) AwaitDeadlock(ctx context.Context, describe func() (wants stri
 	return r.mountLocks.AwaitDeadlock(ctx, describe)
 }
 
-// EndHolds ends the released holds, until ctx ends.
+// EndHolds runs until ctx ends. It takes each PathLock that the mount has released, waits for the events of its writes,
+// and passes it to the loop, which unlocks it once the changes are published.
 func (r *Replica) EndHolds(ctx context.Context) { r.mountLocks.EndHolds(ctx) }
 
 // Wrote makes the loop scan a file that a mount has closed.
 func (r *Replica) Wrote(path string) { r.mountLocks.Wrote(path) }
 
-// ShowIn registers the folder's mount.
+// ShowIn registers the folder's mount, so that it is notified of the peers' changes.
 func (r *Replica) ShowIn(m Mount) {
 	r.mountLocks.ShowIn(m.Settle)
 	r.mountView.registered.Store(&m)
 	r.Expectations().show(m.Refresh)
 }
 
-// AwaitSyncLevel returns when the versions of some paths have reached the given nodes. With ReachPeer, a deadline ends
-// the wait for a slow peer without an error: the files are on this disk.
+// AwaitSyncLevel returns when the current versions of paths have reached the nodes that reach names. With ReachPeer, a
+// timeout ends the wait for a slow peer without an error, because the files are on this disk.
 func (r *Replica) AwaitSyncLevel(ctx context.Context, paths []string, reach SyncLevel) error {
 	return r.mountLocks.AwaitSyncLevel(ctx, paths, reach)
 }
 
-// InTransfer returns those of paths for which AwaitSyncLevel waits until the content of a file has been transferred.
+// InTransfer returns those of paths for which AwaitSyncLevel has to wait for the transfer of a file's content.
 func (r *Replica) InTransfer(ctx context.Context, paths []string) ([]string, error) {
 	return loop.Call(ctx, r.loop, func() ([]string, error) { return r.mountLocks.InTransfer(paths), nil })
 }
 
-// AwaitsCommand reports whether the change of a path is sent only when a command under a lock has ended.
+// AwaitsCommand reports whether a command that runs under a lock covers path. Changes there are published only when the
+// command has exited.
 func (r *Replica) AwaitsCommand(ctx context.Context, path string) (awaits bool) {
 	return r.loop.Do(ctx, func() { awaits = r.rollback.Covers(path) || r.batches.Covers(path) }) == nil && awaits
 }
 
-// A mountLockHost is a replica as package mountlock needs it.
+// A mountLockHost implements mountlock.Host.
 type mountLockHost struct{ r *Replica }
 
 func (h mountLockHost) SharesLocks() bool { return h.r.sharesLocks() }
@@ -99,7 +103,8 @@ func (h mountLockHost) Resume(path string)                    { h.r.resume(path)
 func (h mountLockHost) DropChange(path string)                { h.r.paths.setChange(path, nil) }
 
 func (h mountLockHost) Observe(paths ...string) {
-	for _, path := range paths { // a program has synced, unlocked or closed it
+	// A program has synced, unlocked or closed the file, so it no longer waits as unfinished.
+	for _, path := range paths {
 		h.r.scanner.unfinished.Send(path, time.Now())
 	}
 	h.r.scanner.observe(watcher.Batch{Paths: paths})
@@ -158,7 +163,8 @@ func (h mountLockHost) Refetch(path string, unknown bool) {
 
 func (h mountLockHost) MoveAside(path string) bool {
 	r := h.r
-	if appfiles.IsSharedMemory(r.root.OpenFile, path) { // it has no data of a user
+	// SQLite's -shm file has no user data, and is rebuilt. So it is removed, and gets no conflict copy.
+	if appfiles.IsSharedMemory(r.root.OpenFile, path) {
 		if m := r.mountView.mount(); m != nil {
 			m.CutOff(path)
 		}
@@ -180,10 +186,11 @@ func (h mountLockHost) MoveAside(path string) bool {
 	return true
 }
 
-// Opens is called by a mount before it opens a file for writing. file is a read-only descriptor.
+// Opens is called by the mount before it opens a file for writing. file is a read-only descriptor of that file.
+// Together with Written, it lets the scanner hash only the written ranges of a large file.
 func (r *Replica) Opens(file int) { r.scanner.spans.Opens(file) }
 
-// Written is called by a mount after it has changed the bytes from start to end. The mount must call it before it
+// Written is called by the mount after it has changed the bytes from start to end. The mount must call it before it
 // closes the descriptor that it wrote to.
 func (r *Replica) Written(file int, start, end int64) {
 	r.scanner.spans.Written(file, merkle.Span{Start: start, End: end})

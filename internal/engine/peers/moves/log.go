@@ -8,7 +8,8 @@ import (
 	"resonate/merkle"
 )
 
-// This node's own notes are its log of the renames that a member may not have seen.
+// This file uses this node's own notes as a log of the renames that a member may not have seen yet. It also writes the
+// plain notes, which record a rename that no node is to repeat.
 
 // AddPlain writes a note that no node follows: see reconcile.PlainNote.
 func (k *Manager) AddPlain(kind reconcile.NoteKind, from, to string, by reconcile.Author) {
@@ -18,7 +19,7 @@ func (k *Manager) AddPlain(kind reconcile.NoteKind, from, to string, by reconcil
 	}
 }
 
-// Record is AddPlain as an operation of its own, without a lock.
+// Record writes a plain note under a new stamp, without a lock.
 func (k *Manager) Record(kind reconcile.NoteKind, from, to string) error {
 	stamp, err := k.Catalog.Stamps.Next()
 	if err == nil {
@@ -27,7 +28,8 @@ func (k *Manager) Record(kind reconcile.NoteKind, from, to string) error {
 	return err
 }
 
-// InParts records a move that is published as deletions and creations, unless it is a part of a recorded one.
+// InParts records a rename that is published as deletions and creations, unless the note of a directory above it
+// already covers it.
 func (k *Manager) InParts(from, to string) {
 	for n := range k.Notes.FromAbove(from) {
 		if n.Kind == reconcile.InParts && n.By.Node == k.Self && n.NewName(from) == to && !n.SeenBy(k.Catalog.Tree.Get(from)) {
@@ -39,12 +41,14 @@ func (k *Manager) InParts(from, to string) {
 	}
 }
 
-// KeepBoth ends a split on all nodes.
+// KeepBoth resolves a split on all nodes, by recording that the user keeps both names.
 func (k *Manager) KeepBoth(s reconcile.Split) error {
 	if err := k.Record(reconcile.KeptBoth, s.Old, s.New); err != nil {
 		return err
 	}
-	if n := k.Notes.Get(s.Notes[1]); n != nil && !n.Withdrawn() { // its stamp may be the later one, by another clock
+	// The split's note is withdrawn as well, because another node's clock may have given it a later stamp than the new
+	// one.
+	if n := k.Notes.Get(s.Notes[1]); n != nil && !n.Withdrawn() {
 		k.Add(n.Withdraw(merkle.Version{Author: k.Self, Stamp: k.Catalog.Stamps.Last()}))
 	}
 	return k.Catalog.WriteAhead()
@@ -53,21 +57,23 @@ func (k *Manager) KeepBoth(s reconcile.Split) error {
 // Own returns the notes of this node's renames, withdrawn or not, the oldest first.
 func (k *Manager) Own() []*reconcile.MoveNote { return k.ownUnseen(nil) }
 
-// ownUnseen is Own without the notes that seen covers.
+// ownUnseen returns the result of Own without the notes that the vector seen covers.
 func (k *Manager) ownUnseen(seen merkle.Vector) []*reconcile.MoveNote {
 	return slices.DeleteFunc(k.Notes.Unseen(&k.Catalog.Tree, seen), func(n *reconcile.MoveNote) bool {
 		return n.By.Node != k.Self || n.Kind == reconcile.KeptBoth || n.Kind == reconcile.Over
 	})
 }
 
-// unseenRenames has at least this node's renames after a stamp. The zero value is outdated.
+// unseenRenames is the cache of FormerNames. If it is valid, notes includes all renames of this node with a later stamp
+// than after.
 type unseenRenames struct {
 	valid bool
 	after merkle.Stamp
 	notes []*reconcile.MoveNote
 }
 
-// FormerNames returns path, and the names by which connected peers may still know that file, the last one first.
+// FormerNames returns path, followed by the earlier names under which connected peers may still know that file, from
+// the newest to the oldest.
 func (k *Manager) FormerNames(path string) []string {
 	seenByAll := k.Catalog.Stamps.Last()
 	for _, p := range k.Sessions.Peers() {

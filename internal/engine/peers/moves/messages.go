@@ -9,16 +9,20 @@ import (
 	"resonate/syncproto"
 )
 
-// A connected peer sends a move as a message, before it has made the note. The message is queued as an exact note that
-// never enters the tree, and is tried once, in the same turn. If that fails, it keeps the place for the real note.
-// Its sender is asked for the single entries if there is no note, or if following that leaves something out.
+// This file handles the Move message, which a connected peer sends before it has made the note, so that the rename
+// appears here without delay. The message is queued as an exact note, which never enters the tree. It is tried once, in
+// the turn in which it arrives, and succeeds only if both names are as the sender had them.
+//
+// Otherwise it stays queued for noteTime, so that later changes do not overtake the move, and the real note takes its
+// place. If no note comes, or if following the note does not bring all moved entries, the sender is asked to announce
+// the single entries (syncproto.Expand).
 
-// A Move is a queued move.
+// A Move is a peer's move, known from its note or only from its message.
 type Move struct {
 	*reconcile.MoveNote
-	Noted     bool           // it has a note, or that is on its way
-	Horizon   *merkle.Vector // the mover's, if its message has that
-	Succeeded bool           // its message says that something has taken over the old name: see successor.go
+	Noted     bool           // the move has a note, which may still be on its way
+	Horizon   *merkle.Vector // the horizon of the node that made the move, if the message has it
+	Succeeded bool           // another entry has taken over the old name: see successor.go
 }
 
 // IsMessage reports whether only the message of the move has arrived.
@@ -27,17 +31,18 @@ func (m Move) IsMessage() bool { return m.Entry == nil }
 // noteTime is how long a message waits for its note to be announced.
 const noteTime = 500 * time.Millisecond
 
-// A message has arrived in this turn.
+// A message is a Move message that has arrived since the last call of ApplyQueued.
 type message struct {
 	*queued
 	from *session.Peer
 }
 
-// completeMoves are the moves of which this run knows that the tree has all that they have moved. That goes without
-// saying for those that the node has seen, so they are dropped from time to time. The zero value is empty.
+// completeMoves is the set of the moves whose entries are all known to be in the tree, so that a late message of one
+// only needs an acknowledgement. The vector of seen stamps says the same of older moves, so add drops those from time
+// to time. The zero value is empty.
 type completeMoves struct {
 	set  map[merkle.Component]bool
-	kept int // how many were left the last time
+	kept int // the size of set after the last cleanup
 }
 
 func idOf(by reconcile.Author) merkle.Component {
@@ -61,7 +66,7 @@ func (c *completeMoves) add(by reconcile.Author, seen merkle.Vector) {
 	c.set[idOf(by)] = true
 }
 
-// HandleMove takes a peer's message of a move, whose number is seq.
+// HandleMove queues the Move message m, which p has sent with the sequence number seq.
 func (k *Manager) HandleMove(p *session.Peer, seq uint64, m Move) {
 	q := k.queue[m.Path]
 	switch {
@@ -71,7 +76,8 @@ func (k *Manager) HandleMove(p *session.Peer, seq uint64, m Move) {
 	case q == nil:
 		q = &queued{Move: m, arrived: time.Now()}
 		k.enqueue(q)
-	case q.From != m.From || q.To != m.To: // two moves with one stamp
+	case q.From != m.From || q.To != m.To:
+		// Another move with the same stamp is queued, and the queue has room for only one of them.
 		k.Sessions.Send(p, &syncproto.Expand{Seq: seq})
 		return
 	}
@@ -82,13 +88,14 @@ func (k *Manager) HandleMove(p *session.Peer, seq uint64, m Move) {
 // TriedMessages reports whether ApplyQueued has run since the last message came.
 func (k *Manager) TriedMessages() bool { return len(k.untried) == 0 }
 
-// fitsMessage reports whether a message may be tried. It tells the result only if both names are as the mover had them.
+// fitsMessage reports whether a message may be tried: this is its first turn, and the subtrees at both names are as the
+// sender had them. A message has too little information to derive the versions of any other subtree.
 func (k *Manager) fitsMessage(q *queued) bool {
 	tree := &k.Catalog.Tree
 	return q.retry.IsZero() && tree.State(q.From) == q.State && tree.State(q.To) == q.TargetState
 }
 
-// tryMessage is try for a message.
+// tryMessage follows a move of which only the message has arrived. It returns forNote if that is not possible.
 func (k *Manager) tryMessage(q *queued, prepared func() bool) obstacle {
 	if q.Succeeded || !k.fitsMessage(q) || k.Host.Delays(q.Move) {
 		return forNote
@@ -108,19 +115,20 @@ func (k *Manager) tryMessage(q *queued, prepared func() bool) obstacle {
 	return noObstacle
 }
 
-// unnotedMoves are the messages that were followed, and whose notes are yet to come. Until then nothing shows where
-// the old names have gone.
+// unnotedMoves are the moves that were followed by their messages, and whose notes have not arrived yet. Until they do,
+// nothing in the tree shows where the old names have gone.
 type unnotedMoves struct {
 	reconcile.MoveNotes
-	until time.Time // when they are given up
+	until time.Time // when this node stops waiting for the notes
 }
 
-// precedes reports whether one of them shares a name with n, so that n may compete with it.
+// precedes reports whether a name of n is at or below a name of one of these moves, so that the two may compete.
 func (u *unnotedMoves) precedes(n *reconcile.MoveNote) bool {
 	return concerns(&u.MoveNotes, n.From) || concerns(&u.MoveNotes, n.To)
 }
 
-// WillMove is session.Manager.WillMove, also for the moves whose notes this node cannot pass on yet.
+// WillMove reports whether p is about to move its version e of path, so that the caller should drop that version. It
+// extends session.Manager.WillMove by the moves whose notes have not arrived here, and so could not be sent to p yet.
 func (k *Manager) WillMove(p *session.Peer, path string, e *merkle.Entry) bool {
 	for n := range k.unnoted.FromAbove(path) {
 		if !n.SeenBy(e) && time.Now().Before(k.unnoted.until) {
@@ -132,7 +140,8 @@ func (k *Manager) WillMove(p *session.Peer, path string, e *merkle.Entry) bool {
 	return k.Sessions.WillMove(p, path, e)
 }
 
-// endMessages lets the messages that were not followed wait for their notes, and ends those for which none comes.
+// endMessages runs at the end of ApplyQueued. A message that was not followed keeps waiting if its note is still
+// expected, and is finished otherwise.
 func (k *Manager) endMessages(now time.Time) {
 	for _, m := range k.untried {
 		if !m.complete {
@@ -153,6 +162,6 @@ func (k *Manager) endMessages(now time.Time) {
 			continue
 		}
 		k.finish(q)
-		k.Loop.WakeIn(0) // for the notes behind it
+		k.Loop.WakeIn(0) // Later notes may have waited for this message.
 	}
 }

@@ -1,10 +1,29 @@
-// Package moves makes a rename a rename on each node, whenever that hears of it.
+// Package moves repeats a user's rename on the other nodes, whenever they hear of it.
 //
-// A move leaves a note in the tree (reconcile.MoveNote). A Manager writes the notes of this node's moves, and updates
-// those that a user has overtaken. It queues the notes of peers, and carries each out once, before it enters the tree:
-// reconcile.Follow decides, and the replica renames. Meanwhile the peers' versions of the two names wait.
+// Entries alone show a rename as a deletion and a creation. A peer would download the files again, and its own edits
+// would stay behind under the old name. So a move also leaves a note in the tree (reconcile.MoveNote), which is synced
+// like any entry until all members have seen it. To follow a note is to repeat its rename on this node. The local
+// changes that the rename takes along are carried, and are published again under their new names.
 //
-// Everything here belongs to the replica's loop.
+// A peer's note passes these states:
+//
+//	queued    It has arrived, but is not in the tree. Incoming versions at its two names wait (queue.go).
+//	waiting   It waits for local changes at its names, for a program that has the source open, or for
+//	          the directory that takes over its old name (successor.go).
+//	decided   reconcile.Follow says to rename, to give way after a competing move, or to leave the two
+//	          names to be merged entry by entry.
+//	finished  It is in the tree, and its senders have their answers.
+//
+// A connected peer sends a Move message ahead of the note, which usually saves the wait (messages.go). A note is
+// withdrawn if the user deletes the new name, or saves a file under the old one again (own.go).
+//
+// These invariants hold:
+//
+//   - A note is decided once, before it enters the tree. A note in the tree is never followed.
+//   - Notes that share a name are decided in their order.
+//   - Nodes converge whether or not they follow a note, because entries are merged in the same way in both cases.
+//
+// Only the replica's loop may use this package.
 package moves
 
 import (
@@ -27,26 +46,30 @@ type Host interface {
 	PutNote(n *reconcile.MoveNote)
 	// Heard is called when a peer announces a rename that this node has not seen, whether it can be followed or not.
 	Heard(n *reconcile.MoveNote)
-	// KnowsFolder reports whether the changes from before the start were found.
+	// KnowsFolder reports whether the first scan has found the changes that were made while the daemon was not running.
 	KnowsFolder() bool
-	// Delays reports whether work at the names of a note should end first.
+	// Delays reports whether the move should wait for other work at its names.
 	Delays(m Move) bool
-	// FetchSuccessor starts to fetch the versions that a peer has made at and below the old name of n, without applying
-	// them. It returns a path that has not arrived, or "". Only the versions count that were announced by a time.
+	// FetchSuccessor starts to fetch the versions that a peer has made at and below the old name of n after the move,
+	// without applying them. It returns a path whose content has not arrived, or "". Versions that were announced after
+	// the time by do not count.
 	FetchSuccessor(n *reconcile.MoveNote, by time.Time) (missing string)
-	// Postponed is called if a peer's message was not followed at once: its files may come behind later changes.
+	// Postponed is called if a peer's message was not followed at once. The moved files may then arrive after later
+	// changes of that peer.
 	Postponed(n *reconcile.MoveNote, from *session.Peer)
-	// MakeParent has a peer's directory created.
+	// MakeParent queues the version of a directory that the target of a move needs, as if from had announced it.
 	MakeParent(dir reconcile.NewPath, from *session.Peer)
 	// Prepare makes the intents of some renames durable, with one flush.
 	Prepare(notes []*reconcile.MoveNote) error
-	// Rename carries out a plan, and returns the changes that have followed. safefs.ErrInUse makes the note wait.
+	// Rename carries out a plan, and returns the carried changes at their old names. prepared is true if Prepare has
+	// made its intent durable. The error safefs.ErrInUse makes the note wait.
 	Rename(m Move, plan reconcile.MovePlan, prepared bool, from *session.Peer) ([]reconcile.NewPath, error)
-	// Publish audits and announces the versions of some paths. Those of stamped first get a new stamp.
+	// Publish audits and announces the versions at the given paths. The versions at the paths in stamped first get a
+	// new stamp.
 	Publish(plain, stamped []string)
-	// Retire publishes tombstones that cover some versions, whose paths are deleted already.
+	// Retire publishes, for each of the versions, a tombstone that has seen it. The paths are already deleted here.
 	Retire(versions []reconcile.NewPath)
-	// Drop leaves the versions that are on their way to a name, or below it, to the next comparison.
+	// Drop discards the incoming live versions at and below name. The next comparison of the trees finds them again.
 	Drop(name string)
 	// Resume resumes the versions that wait for a path.
 	Resume(path string)
@@ -55,8 +78,8 @@ type Host interface {
 // Config has the dependencies of a Manager.
 type Config struct {
 	Self     merkle.NodeID
-	Notes    *reconcile.MoveNotes // for those in the tree; empty
-	Due      *reconcile.MoveNotes // for those that are queued; empty
+	Notes    *reconcile.MoveNotes // an empty set, which the Manager fills with the notes in the tree
+	Due      *reconcile.MoveNotes // an empty set, which the Manager fills with the queued notes
 	Catalog  *catalog.Catalog
 	Loop     *loop.Loop
 	Sessions *session.Manager
@@ -66,17 +89,17 @@ type Config struct {
 	Log      *slog.Logger
 }
 
-// A Manager has the notes of one replica.
+// A Manager keeps the notes of one replica: it writes those of local moves, and follows those of peers.
 type Manager struct {
 	Config
 
-	queue    map[string]*queued // by the path of the note, as in Due
+	queue    map[string]*queued // the moves of Due, by the paths of their notes
 	untried  []message
 	unnoted  unnotedMoves
 	complete completeMoves
-	refilled map[string]bool     // the notes below whose old names this node's user has written in this turn
-	carrying *reconcile.MoveNote // whose versions are entering the tree
-	carried  []reconcile.NewPath // this node's own changes that have followed, at their old names
+	refilled map[string]bool     // the paths of the notes below whose old names the user has written in this turn
+	carrying *reconcile.MoveNote // the move whose versions are entering the tree now, or nil
+	carried  []reconcile.NewPath // this node's carried changes at their old names, until retireCarried
 
 	unseen unseenRenames
 }
@@ -97,10 +120,10 @@ func (k *Manager) Load() {
 	}
 }
 
-// manyNotes is the number of notes whose memory is worth giving back.
+// manyNotes is the number of notes from which it is worth rebuilding a set to free memory.
 const manyNotes = 1024
 
-// DropSeen forgets the notes that the tree has dropped at a horizon.
+// DropSeen forgets the notes that all members have seen according to horizon. The tree has dropped them too.
 func (k *Manager) DropSeen(horizon merkle.Vector) {
 	dropped := 0
 	for n := range k.Notes.All() {
@@ -111,7 +134,7 @@ func (k *Manager) DropSeen(horizon merkle.Vector) {
 			dropped++
 		}
 	}
-	if dropped > max(k.Notes.Len(), manyNotes) { // the set does not shrink by itself
+	if dropped > max(k.Notes.Len(), manyNotes) { // The set does not shrink by itself.
 		k.Load()
 	}
 }
@@ -125,23 +148,24 @@ func (k *Manager) NewNote(from, to string, by reconcile.Author) *reconcile.MoveN
 	return reconcile.NewNote(&k.Catalog.Tree, from, to, by, k.Catalog.Seen(), k.Catalog.Horizon())
 }
 
-// Concerns reports whether a path is at or below a name of a move.
+// Concerns reports whether path is at or below the old or the new name of a note in the tree.
 func (k *Manager) Concerns(path string) bool { return concerns(k.Notes, path) }
 
 func concerns(notes *reconcile.MoveNotes, path string) bool {
 	return len(slices.AppendSeq(slices.Collect(notes.FromAbove(path)), notes.ToAbove(path))) > 0
 }
 
-// Carry calls enter, which has to put the versions of a move into the tree.
+// Carry calls enter, which must put the versions of the move n into the tree. Meanwhile Entering knows that these
+// versions belong to a move, and are no other action of the user.
 func (k *Manager) Carry(n *reconcile.MoveNote, enter func(*reconcile.SubtreeMover)) {
 	k.carrying = n
 	enter(k.follower().Carrier(n))
 	k.carrying = nil
 }
 
-// publishCarried publishes the changes that have followed a move, which are given at their old names. This node's own
-// get a new stamp, unless a peer has carried them already: see reconcile.SubtreeMover.
-// byPeers is up to where a peer has taken them to the new name.
+// publishCarried publishes under their new names the changes that the move n has carried. changes has them at their old
+// names. This node's own changes get a new stamp, unless a peer has already carried them: see reconcile.SubtreeMover.
+// byPeers covers the changes that a peer has carried.
 func (k *Manager) publishCarried(n *reconcile.MoveNote, byPeers merkle.Vector, changes []reconcile.NewPath) {
 	var plain, stamped []string
 	for _, old := range changes {
@@ -159,21 +183,23 @@ func (k *Manager) publishCarried(n *reconcile.MoveNote, byPeers merkle.Vector, c
 	k.Host.Publish(plain, stamped)
 }
 
-// hasLaterStamp reports whether this node's carried version v has met a later tombstone of this node at its new name.
-// That is so after a rename back. A peer has not carried v then, but only seems to have seen it.
+// hasLaterStamp reports whether the entry at path, the new name of this node's carried version v, has a later stamp of
+// this node than v. That happens after a rename back, where v meets this node's later tombstone. A peer then only seems
+// to have carried v.
 func (k *Manager) hasLaterStamp(path string, v merkle.Version) bool {
 	return k.Catalog.Tree.Get(path).Version.Vector.Of(k.Self) > v.Stamp
 }
 
-// Recovered finishes a move that an earlier run has followed on disk, and not logged. changes are as Host.Rename
-// returns them.
+// Recovered finishes a move that an earlier run made on disk, but did not record before it ended. changes are the
+// carried changes, as Host.Rename returns them.
 func (k *Manager) Recovered(n *reconcile.MoveNote, changes []reconcile.NewPath) {
 	k.publishCarried(n, nil, changes)
 	k.retireCarried()
 }
 
-// retireCarried takes this node's carried changes from their old names on all nodes: see reconcile.SubtreeMover. A
-// restart forgets them, so they wait only for the queued notes that concern those names: these may lead back there.
+// retireCarried publishes tombstones for this node's carried changes at their old names, so that they disappear there
+// on all nodes: see reconcile.SubtreeMover. It does so as early as it can, because a restart forgets the list. A change
+// waits only while a queued note concerns its old name, since that note may move it back there.
 func (k *Manager) retireCarried() {
 	var due, later []reconcile.NewPath
 	for _, old := range k.carried {
@@ -190,7 +216,7 @@ func (k *Manager) retireCarried() {
 	}
 }
 
-// Add merges a note into the tree, and announces it to all peers but those that it came from.
+// Add merges a note into the tree, and announces it to all peers except those in from, which have sent it.
 func (k *Manager) Add(n *reconcile.MoveNote, from ...*session.Peer) {
 	k.unnoted.Remove(n.Path)
 	e := reconcile.Merge(n.Path, k.Catalog.Tree.Get(n.Path), n.Entry).Entry
@@ -214,7 +240,8 @@ func (k *Manager) Add(n *reconcile.MoveNote, from ...*session.Peer) {
 	k.keepCompeting(n.From)
 }
 
-// keepCompeting keeps the earlier moves of a source from expiring before the latest.
+// keepCompeting keeps the notes of competing moves of source from expiring before the latest of them. It gives each a
+// version that the horizon covers only once it covers the latest note.
 func (k *Manager) keepCompeting(source string) {
 	competing := k.Notes.From(source)
 	if len(competing) < 2 {
@@ -228,8 +255,8 @@ func (k *Manager) keepCompeting(source string) {
 	}
 }
 
-// Entering is called before the version e of path enters the tree. If this node's user has used the old name of a move
-// again, or has deleted the new one, it updates the note.
+// Entering must be called before the version e of path enters the tree. If e shows that the local user has used the old
+// name of a move again, or has deleted the new name, Entering updates the note of that move.
 func (k *Manager) Entering(path string, e *merkle.Entry) {
 	if k.Notes.Len() == 0 || !k.isBeingMade(e.Version) {
 		return
@@ -251,7 +278,8 @@ func (k *Manager) withdrawCopiedBack() {
 		if n == nil || n.Withdrawn() || !isReused(n) || !isCopiedBack(n, &k.Catalog.Tree) {
 			continue
 		}
-		stamp, err := k.Catalog.Stamps.Next() // that of the copy may be the note's already
+		// The withdrawal needs a new stamp, because the note may already have the stamp of the copy.
+		stamp, err := k.Catalog.Stamps.Next()
 		if err != nil {
 			return
 		}
@@ -261,7 +289,8 @@ func (k *Manager) withdrawCopiedBack() {
 	clear(k.refilled)
 }
 
-// isBeingMade reports whether v belongs to this node's current operation. A move that is recovered has an old stamp.
+// isBeingMade reports whether v belongs to the operation that this node is making now. During a move it compares with
+// the move's stamp, because a move that is recovered after a crash does not have the latest one.
 func (k *Manager) isBeingMade(v merkle.Version) bool {
 	by := reconcile.Author{Node: k.Self, Stamp: k.Catalog.Stamps.Last()}
 	if k.carrying != nil {

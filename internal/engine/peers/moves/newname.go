@@ -7,8 +7,11 @@ import (
 	"resonate/merkle"
 )
 
-// NewName returns the name that moves have given the version e of a path, and the note of the last one. That is nil
-// unless gone, which deletes or replaces e, has seen a move.
+// This file traces a file through the notes in the tree, forwards to its new name or backwards to its old one.
+
+// NewName returns the name to which moves have taken the file whose version at path was e, and the note of the last of
+// those moves. gone is the version that has deleted or replaced e. The first move must be one that gone has seen and e
+// has not. If there is none, NewName returns path and nil.
 func (k *Manager) NewName(path string, e, gone *merkle.Entry) (name string, last *reconcile.MoveNote) {
 	follows := func(n *reconcile.MoveNote) bool {
 		if last == nil {
@@ -31,8 +34,8 @@ func (k *Manager) NewName(path string, e, gone *merkle.Entry) (name string, last
 	}
 }
 
-// OldName returns the name from which moves have brought the version e to path, or "". It goes back to the first name
-// at which the tree has a file, or else as far as the notes lead.
+// OldName returns the name from which moves have brought the version e to path, or "". It follows the notes backwards
+// until it reaches a name at which the tree has a file, or until there is no earlier note.
 func (k *Manager) OldName(path string, e *merkle.Entry) (name string) {
 	var next *reconcile.MoveNote
 	unrelated := func(n *reconcile.MoveNote) bool {

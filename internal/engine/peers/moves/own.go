@@ -6,10 +6,12 @@ import (
 	"resonate/merkle"
 )
 
-// This file has the rules for a user's own changes, which a dry scan needs too.
+// This file has the rules by which a user's changes create, update and withdraw notes. They are functions without a
+// Manager, because the dry run needs them too.
 
-// LeavesNote reports whether a move between two names may get a note. Git's own files have to arrive in their order,
-// and a rule file may have to stay for what it ignores on the other node.
+// LeavesNote reports whether a move between two names may get a note. Git's own files get none, because they have to
+// arrive in a certain order. Rule files get none, because a peer may have to keep one for the files that it ignores
+// there.
 func LeavesNote(from, to string) bool {
 	special := func(path string) bool {
 		_, inGit := reconcile.GitFile(path)
@@ -18,10 +20,11 @@ func LeavesNote(from, to string) bool {
 	return !special(from) && !special(to)
 }
 
-// Overtaken returns the new versions of the notes that a user's version e of path overtakes, before it enters t: the
-// old name is used again, or the new one is deleted. move is the user's move that e is a part of, or nil.
+// Overtaken returns the updated notes that the user's new version e of path makes necessary, because e uses the old
+// name of a move again, or deletes its new name. It must be called before e enters t. move is the user's move that e is
+// a part of, or nil.
 func Overtaken(notes *reconcile.MoveNotes, t *merkle.Tree, path string, e *merkle.Entry, move *reconcile.MoveNote) (list []*reconcile.MoveNote) {
-	kind := t.Kind(path) // Get would allocate, for each file of a moved tree
+	kind := t.Kind(path) // Get would allocate for each file of a moved tree.
 	switch wasLive := kind != 0 && kind != merkle.Tombstone; {
 	case wasLive == e.Live():
 	case e.Live():
@@ -41,8 +44,9 @@ func Overtaken(notes *reconcile.MoveNotes, t *merkle.Tree, path string, e *merkl
 	return list
 }
 
-// afterReuse returns what becomes of a note when e takes its old name. A file in the place of a file is a save by way
-// of a backup name, which withdraws the note. Otherwise only its version changes, and it is still followed.
+// afterReuse returns the updated note after e has taken the old name of n. If a file has taken the name of a file, that
+// is an editor's save by way of a backup name, and the note is withdrawn. Otherwise the note only gets a new version,
+// and peers still follow it.
 func afterReuse(n *reconcile.MoveNote, t *merkle.Tree, e *merkle.Entry) *reconcile.MoveNote {
 	withdrawn := n.Withdraw(e.Version)
 	if !e.IsDir() && t.Kind(n.To) != merkle.Dir {
@@ -53,11 +57,11 @@ func afterReuse(n *reconcile.MoveNote, t *merkle.Tree, e *merkle.Entry) *reconci
 	return &reused
 }
 
-// isReused reports whether a note that is not withdrawn is a result of afterReuse.
+// isReused reports whether afterReuse has given n a new version. n must not be withdrawn.
 func isReused(n *reconcile.MoveNote) bool { return n.Entry.Version.Stamp != n.By.Stamp }
 
-// isCopiedBack reports whether the old name of a directory has the same files as the new one. That is a directory's
-// save by way of a backup name, as in mv a a.old; cp -a a.old a.
+// isCopiedBack reports whether the old name of a moved directory has the same files as the new name, as after "mv a
+// a.old; cp -a a.old a". The user has then made a backup, and peers' edits must stay at the old name.
 func isCopiedBack(n *reconcile.MoveNote, t *merkle.Tree) bool {
 	copied, moved := t.Below(n.From), t.Below(n.To)
 	if moved.Bytes == 0 || copied.Bytes != moved.Bytes || copied.Files != moved.Files {

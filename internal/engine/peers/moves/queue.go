@@ -14,33 +14,39 @@ import (
 	"resonate/syncproto"
 )
 
+// This file has the queue of the peers' notes. ApplyQueued tries them in each turn, and try has the steps of one note.
+// The package comment lists the states.
+
 const (
-	// maxWait is how long a note waits for other work at its names. That work may in turn wait for the note.
+	// maxWait is how long a note waits for other work at its names. The timeout breaks a deadlock, because that work
+	// may in turn wait for the note.
 	maxWait = 10 * time.Second
-	// saveTime is how long an edit waits before it follows. An editor that saves by way of a backup name
-	// withdraws the note meanwhile.
+	// saveTime is how long a note waits before it carries a local edit. Some editors save by renaming the file to a
+	// backup name and writing a new one. That withdraws the note within this time, and the edit must not end up in the
+	// backup.
 	saveTime = 500 * time.Millisecond
-	// giveWayTime is how long a node waits for the author of a competing move to give way. Following that move costs no
-	// message, but versions that many nodes make for themselves have to be joined.
+	// giveWayTime is how long a node waits for the author of a losing move to give way, before it gives way itself.
+	// Following the author's move costs no message. If many nodes each made their own, all their versions would have to
+	// be joined.
 	giveWayTime = saveTime + 300*time.Millisecond
 )
 
-// A queued note is one that is not in the tree yet.
+// A queued is a peer's move that is not finished yet.
 type queued struct {
 	Move
 	senders []sender
 
-	carried merkle.Vector // a peer has taken the changes up to here to the new name
+	carried merkle.Vector // covers the changes that a peer has already carried to the new name
 
-	arrived, tried time.Time // tried: for the first time
+	arrived, tried time.Time // tried is the time of the first try, from which maxWait counts
 	retry          time.Time
 	waitsFor       obstacle
-	parentsQueued  bool // its parents are queued
+	parentsQueued  bool // the missing directories above the target have been queued
 	successor      successorWait
 	complete       bool // it was followed, and the tree has all that it has moved
 }
 
-// A sender is a peer that waits for the answer to its announcement of a note, or to its message.
+// A sender is a peer that waits for an answer, either to its announcement of a note or to its Move message.
 type sender struct {
 	peer      *session.Peer
 	seq       uint64
@@ -63,13 +69,14 @@ type obstacle uint8
 const (
 	noObstacle obstacle = iota
 	forTimer
-	forNote // only its message has come
+	forNote // only the message has arrived
 	forSuccessor
 	forLocalChanges
-	forProgram // and that is reported
+	forProgram // a program has the source open, and status reports that
 )
 
-// Announced takes a note that a peer has announced in a.
+// Announced handles the note n, which the peer p has announced in a. It queues the note if it may have to be followed,
+// and otherwise puts it into the tree at once.
 func (k *Manager) Announced(p *session.Peer, a *syncproto.Announcement, n *reconcile.MoveNote) error {
 	if err := errors.Join(folder.Allowed(n.From), folder.Allowed(n.To)); err != nil {
 		return err
@@ -104,20 +111,22 @@ func (k *Manager) Announced(p *session.Peer, a *syncproto.Announcement, n *recon
 	return nil
 }
 
-// mayNeedFollowing reports whether a note may have to be followed. It is not if the live message has come first.
+// mayNeedFollowing reports whether n is the note of a whole move that is in effect, and that this node has not made
+// yet. This node has made it if, for example, it has followed the Move message.
 func (k *Manager) mayNeedFollowing(n *reconcile.MoveNote) bool {
 	tree := &k.Catalog.Tree
 	return n.Kind == reconcile.Whole && !n.Withdrawn() && tree.Get(n.Path) == nil && !k.Catalog.Expired(n.Entry) && !n.SeenBy(tree.Get(n.From))
 }
 
-// isUnheard reports whether a note tells of a rename of what this node has, or has had, under the old name.
+// isUnheard reports whether n records a rename that this node has not heard of before, so that Host.Heard must be
+// called.
 func (k *Manager) isUnheard(n *reconcile.MoveNote) bool {
 	source := k.Catalog.Tree.Get(n.From)
 	known := k.Notes.Get(n.Path) != nil || n.In(k.Catalog.Seen()) || source.Live() && n.SeenBy(source)
 	return !known && n.Kind != reconcile.KeptBoth
 }
 
-// Closed drops what only a session that has ended has announced. The next session brings it again.
+// Closed drops the queued moves that only p has sent, after its session has ended. The next session brings them again.
 func (k *Manager) Closed(p *session.Peer) {
 	k.untried = slices.DeleteFunc(k.untried, func(m message) bool { return m.from == p })
 	for _, q := range k.queue {
@@ -125,7 +134,8 @@ func (k *Manager) Closed(p *session.Peer) {
 		if len(q.senders) > 0 {
 			continue
 		}
-		if k.unqueue(q); q.Succeeded { // what was fetched of the successor must not be mixed into the old directory
+		// The versions of the successor that were fetched must not be applied into the old directory, which stays.
+		if k.unqueue(q); q.Succeeded {
 			k.Host.Drop(q.From)
 		}
 	}
@@ -143,7 +153,8 @@ func (k *Manager) unqueue(q *queued) {
 	k.Sessions.CompareAfterNote()
 }
 
-// finish puts a note that was dealt with into the tree, and answers its senders.
+// finish removes q from the queue, puts its note into the tree, and answers its senders. The sender of a message is
+// asked for the single entries, unless following the move has brought all of them.
 func (k *Manager) finish(q *queued) {
 	k.unqueue(q)
 	if !q.IsMessage() {
@@ -161,7 +172,8 @@ func (k *Manager) finish(q *queued) {
 	}
 }
 
-// ApplyQueued carries out the queued notes in their order. One that waits delays the later ones of the same names.
+// ApplyQueued tries the queued moves in their order. A move that has to wait also delays the later ones whose names
+// overlap with its own.
 func (k *Manager) ApplyQueued(now time.Time) {
 	k.withdrawCopiedBack()
 	if len(k.queue) > 0 && k.Host.KnowsFolder() {
@@ -177,7 +189,8 @@ func (k *Manager) ApplyQueued(now time.Time) {
 			}
 			if q.waitsFor == noObstacle {
 				k.finish(q)
-				k.retireCarried() // before the next note has the state logged
+				// Following the next note writes this node's state to the log, which must include these tombstones.
+				k.retireCarried()
 			} else {
 				blocked.add(n.From, q.waitsFor)
 				blocked.add(n.To, q.waitsFor)
@@ -188,8 +201,10 @@ func (k *Manager) ApplyQueued(now time.Time) {
 	k.endMessages(now)
 }
 
-// prepare reports whether the intent of the first of some notes is durable. The next ones share its flush, up to one
-// that depends on another: recovery needs those in their order. durable has the answers so far, by the notes' paths.
+// prepare reports whether the intent of due[0] is durable ahead of its rename. To save flushes, it logs the intents of
+// the following notes with it, in one flush. It stops at the first note whose names overlap with an earlier one,
+// because recovery needs those in their order. A single note is left to its own rename. durable caches the results by
+// the paths of the notes.
 func (k *Manager) prepare(due []*reconcile.MoveNote, durable map[string]bool, now time.Time) bool {
 	if is, known := durable[due[0].Path]; known {
 		return is
@@ -221,7 +236,8 @@ func (k *Manager) isLikelyReady(q *queued, now time.Time) bool {
 	return ready && k.Catalog.Tree.Get(q.From).Live() && (!q.IsMessage() || k.fitsMessage(q))
 }
 
-// try carries out a note, or returns what it has to wait for.
+// try advances one queued move. It returns what the move waits for, or noObstacle if it is decided, whether or not it
+// was followed.
 func (k *Manager) try(q *queued, prepared func() bool, now time.Time) obstacle {
 	if q.IsMessage() {
 		return k.tryMessage(q, prepared)
@@ -230,6 +246,8 @@ func (k *Manager) try(q *queued, prepared func() bool, now time.Time) obstacle {
 		k.Loop.WakeIn(q.retry.Sub(now))
 		return q.waitsFor
 	}
+	// This move may compete with one that was followed by its message. That cannot be judged before the other note
+	// arrives.
 	if now.Before(k.unnoted.until) && k.unnoted.precedes(q.MoveNote) {
 		k.Loop.WakeIn(k.unnoted.until.Sub(now))
 		return forTimer
@@ -286,26 +304,28 @@ func (k *Manager) try(q *queued, prepared func() bool, now time.Time) obstacle {
 	return noObstacle
 }
 
-// isMovedAgain reports whether a later queued note moves the target of q. Giving way to that one saves a move.
+// isMovedAgain reports whether a later queued note moves the target of q again. Giving way only to that note saves a
+// rename.
 func (k *Manager) isMovedAgain(q *queued) bool {
 	return slices.ContainsFunc(k.Due.From(q.To), func(n *reconcile.MoveNote) bool { return !n.Exact && reconcile.CompareNotes(q.MoveNote, n) < 0 })
 }
 
-// hasPeerGivenWay reports whether another queued note does what a plan to give way would do.
+// hasPeerGivenWay reports whether another queued note makes the very rename that plan, a plan to give way, would make.
 func (k *Manager) hasPeerGivenWay(q *queued, plan reconcile.MovePlan) bool {
 	return slices.ContainsFunc(k.Due.From(plan.From), func(n *reconcile.MoveNote) bool {
 		return n.Path != q.Path && n.To == q.To && n.Entry != nil && reconcile.Follow(n, k.follower()).Verdict == reconcile.Rename
 	})
 }
 
-// from returns the move as if it had another source.
+// from returns a copy of m with another source.
 func (m Move) from(source string) Move {
 	n := *m.MoveNote
 	n.From, m.MoveNote = source, &n
 	return m
 }
 
-// follow carries out a plan.
+// follow has the replica make the rename of a plan. For a note, it then puts the note into the tree, and publishes the
+// carried changes.
 func (k *Manager) follow(q *queued, plan reconcile.MovePlan, prepared bool) error {
 	changes, err := k.Host.Rename(q.Move, plan, prepared, q.senders[0].peer)
 	if err != nil {
@@ -320,8 +340,9 @@ func (k *Manager) follow(q *queued, plan reconcile.MovePlan, prepared bool) erro
 	return nil
 }
 
-// mayBeMidSave reports whether a plan takes work of this node along that should stay if the note is withdrawn in a
-// moment. That is rare for a directory, so it counts only if the mover is connected.
+// mayBeMidSave reports whether the move should wait for saveTime, because it would carry local work that must stay if
+// the note is withdrawn a moment later. That is rare for a directory, which therefore waits only if a message shows
+// that the move has just been made.
 func (k *Manager) mayBeMidSave(q *queued, plan reconcile.MovePlan) bool {
 	if !plan.Changed && plan.Verdict != reconcile.GiveWay {
 		return false
@@ -329,6 +350,7 @@ func (k *Manager) mayBeMidSave(q *queued, plan reconcile.MovePlan) bool {
 	return !k.Catalog.Tree.Get(plan.From).IsDir() || slices.ContainsFunc(q.senders, func(s sender) bool { return s.ofMessage })
 }
 
+// inParts logs why a move is not followed, so that its names are merged entry by entry.
 func (k *Manager) inParts(q *queued, cause string) {
 	if cause != "" {
 		k.Log.Debug("a move is applied in parts", "from", q.From, "to", q.To, "cause", cause)
@@ -341,7 +363,7 @@ func (k *Manager) retryAt(q *queued, at, now time.Time) obstacle {
 	return forTimer
 }
 
-// awaitProgram makes a note wait, however long, for the program that keeps its source from being renamed.
+// awaitProgram makes a note wait, without a limit, for the program that keeps its source from being renamed.
 func (k *Manager) awaitProgram(q *queued, plan reconcile.MovePlan, err error, now time.Time) obstacle {
 	why := inuse.ReasonOf(err, plan.From)
 	why.NewName = q.To
@@ -352,7 +374,8 @@ func (k *Manager) awaitProgram(q *queued, plan reconcile.MovePlan, err error, no
 	return forTimer
 }
 
-// names has the names of the notes that wait. A directory that leads to one is listed with a slash at its end.
+// names maps the names of waiting moves to their obstacles. Each directory above one of those names is a key too, with
+// a slash at its end.
 type names map[string]obstacle
 
 func (s names) add(name string, o obstacle) {
@@ -362,7 +385,7 @@ func (s names) add(name string, o obstacle) {
 	}
 }
 
-// at returns the worst obstacle at, above or below a name.
+// at returns the highest obstacle at, above or below a name.
 func (s names) at(name string) obstacle {
 	o := s[name+"/"]
 	for ; name != ""; name, _ = merkle.SplitPath(name) {
@@ -371,8 +394,9 @@ func (s names) at(name string) obstacle {
 	return o
 }
 
-// Awaited returns the source of the queued move for which a peer's version e of path has to wait, or "". stalled says
-// that the move waits for a program.
+// Awaited returns the source of the queued move for which a peer's version e of path has to wait, or "". A version
+// waits if it is at or below the target, or is at or below the source and has seen the move. stalled is true if the
+// move waits for a program.
 func (k *Manager) Awaited(path string, e *merkle.Entry) (source string, stalled bool) {
 	if len(k.queue) == 0 {
 		return "", false
@@ -388,7 +412,8 @@ func (k *Manager) Awaited(path string, e *merkle.Entry) (source string, stalled 
 	return "", false
 }
 
-// Work returns the kinds of work that are left of the moves whose names covers matches. With nil, all count.
+// Work returns the kinds of work that are left for the queued moves of which covers matches a name. If covers is nil,
+// all moves count.
 func (k *Manager) Work(covers func(string) bool) (w reconcile.Work) {
 	for _, q := range k.queue {
 		switch {

@@ -10,11 +10,14 @@ import (
 	"resonate/merkle"
 )
 
-// This file tells a new file from a save of the last one of its name. Only the save follows a peer's rename of that.
+// This file has the tests that distinguish a new file from a save of the previous file of the same name. The difference
+// matters if a peer has renamed the previous file: a save follows that rename, and a new file does not.
+// replica/publish_created.go applies the tests.
 
-// IsReuse reports whether a file that takes the name of a tombstone is a new one. After a deletion it is. After a
-// rename it may be a save by way of a backup name, or the renamed file itself, unless it was born well after this
-// node's own rename. born returns that time in nanoseconds since 1970, or 0 if the disk cannot tell.
+// IsReuse reports whether a file that appears at the path of a tombstone is a new file. After a deletion it always is.
+// After a rename it may be a save by way of a backup name, or the renamed file itself. It then counts as new only if
+// this node made the rename, and the file was created more than saveTime later. born returns the file's birth time in
+// nanoseconds since 1970, or 0 if the file system has none.
 func (k *Manager) IsReuse(path string, tombstone *merkle.Entry, born func() int64) bool {
 	v := tombstone.Version
 	renamed := slices.ContainsFunc(k.Notes.From(path), func(n *reconcile.MoveNote) bool {
@@ -58,10 +61,12 @@ func KeepsHalfOfBlocks(before, after merkle.BlockList) bool {
 	return kept > 0 && 2*kept >= before.Size()
 }
 
-// maxValue is the size up to which a text of one word is a value, such as a version number. Any edit replaces that.
+// maxValue is the size up to which a text of one word counts as a value, such as a version number. An edit replaces all
+// of a value, so a new value is no sign of another file.
 const maxValue = 16
 
-// MayReplaceValue reports whether after is a value, and may have replaced one, of which only the size is known.
+// MayReplaceValue reports whether the text after is a value, and the previous content, of which only the size is known,
+// may have been one too.
 func MayReplaceValue(size int64, after []byte) bool {
 	return size <= maxValue && len(after) > 0 && isValue(bytes.TrimSpace(after))
 }
@@ -70,8 +75,9 @@ func isValue(text []byte) bool {
 	return len(text) <= maxValue && !bytes.ContainsFunc(text, unicode.IsSpace) && bytes.IndexByte(text, 0) < 0
 }
 
-// KeepsHalfOfText reports whether the text after has at least half of the bytes of before: at its start, at its end,
-// and in whole lines between these. If before has only one line, words count instead.
+// KeepsHalfOfText reports whether the text after keeps at least half of the bytes of before. Their common prefix and
+// suffix count as kept, and so do the lines in between that both have. If before has only one line, words are compared
+// instead of lines.
 func KeepsHalfOfText(before, after []byte) bool {
 	before, after = bytes.TrimSpace(before), bytes.TrimSpace(after)
 	if isValue(before) {
@@ -82,7 +88,7 @@ func KeepsHalfOfText(before, after []byte) bool {
 		parts = bytes.FieldsSeq
 	}
 	before, after = withoutCommonEnds(before, after)
-	if 2*len(before) <= size { // nearly every edit ends here
+	if 2*len(before) <= size { // Nearly every edit returns here.
 		return true
 	}
 	has, lost := make(map[string]int), 0

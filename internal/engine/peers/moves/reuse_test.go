@@ -6,7 +6,7 @@ import (
 	"resonate/merkle"
 )
 
-func TestKeepsHalfOfText(t *testing.T) {
+func TestTextIsKeptIfHalfOfItsBytesRemain(t *testing.T) {
 	for _, c := range []struct {
 		before, after string
 		want          bool
@@ -30,7 +30,7 @@ func TestKeepsHalfOfText(t *testing.T) {
 	}
 }
 
-func TestKeepsHalfOfBlocks(t *testing.T) {
+func TestContentIsKeptIfHalfOfItsBlocksRemain(t *testing.T) {
 	blocks := func(names string) (list merkle.BlockList) {
 		for _, name := range []byte(names) {
 			list = append(list, merkle.Block{Size: 100, Hash: merkle.Hash{name}})

@@ -9,33 +9,36 @@ import (
 	"resonate/syncproto"
 )
 
-// An update renames a directory, and at once gives its name to another one, the successor. A peer could repeat the
-// first rename at once, but the successor takes time to arrive, and meanwhile the peer would have neither. So the
-// message of such a move says that it has a successor, and the move goes through these states:
+// A deployment may rename a directory and at once give its name to another one, the successor, as in "mv site old; mv
+// new site". This node could repeat the first rename at once, but the successor takes time to arrive, and meanwhile the
+// name would not exist. So the Move message says that there is a successor, and the move waits in these steps:
 //
-//  1. This node asks the sender by a barrier to announce all new entries at the old name. Those may still be unread.
-//     If the successor comes by a second move, and is not complete here, it first asks for the entries of that move:
-//     the sender no longer has them under their former names.
-//  2. It fetches their contents. They cannot be applied yet, because the old directory is in their place.
-//  3. It follows the move. The versions or the second move are resumed in the same turn.
+//   1. This node asks the sender, by a barrier, to announce all new entries at the old name, which it may not have
+//      read yet. If the successor comes by a second move whose source differs here, this node first asks for the
+//      single entries of that move, because the sender no longer has them under their former names.
+//   2. It fetches their contents. They cannot be applied yet, because the old directory is in their place.
+//   3. It follows the move. The successor's versions, or the second move, are resumed in the same turn.
 //
-// If the sender leaves before that, the move is dropped like any other, and the old directory stays. If it deletes the
-// old directory, and so withdraws the note, the move goes on waiting, and is then not followed.
+// If the sender disconnects before step 3, the move is dropped like any other, and the old directory stays. If the
+// sender deletes the renamed directory, which withdraws the note, the move still waits for the successor, but is then
+// not followed.
 
-// successorPoll is how often a move checks its successor. That may become complete later in a turn than the check.
+// successorPoll is how often a waiting move checks its successor. It has to poll, because the successor may become
+// complete later in the same turn, and nothing would then wake the loop.
 const successorPoll = 50 * time.Millisecond
 
 // A successorWait is the state of a move that waits for its successor.
 type successorWait struct {
 	asked, passed bool
 	barrier       *barriers.Barrier
-	announced     time.Time           // when the barrier has passed; later versions do not count, since a directory may go on growing
-	expanded      bool                // the entries of a second move were asked for
-	withdrawal    *reconcile.MoveNote // the note, if its author has withdrawn it meanwhile
-	missing       string
+	// announced is when the barrier passed. Later versions are not awaited, because a directory may go on growing.
+	announced  time.Time
+	expanded   bool                // the single entries of a second move were requested
+	withdrawal *reconcile.MoveNote // the note, if its author has withdrawn it meanwhile
+	missing    string
 }
 
-// awaitsSuccessor reports whether a move has to wait for its successor.
+// awaitsSuccessor takes the next step of waiting for the successor of q, and reports whether the move must still wait.
 func (k *Manager) awaitsSuccessor(q *queued) bool {
 	s, sender := &q.successor, q.senders[0].peer
 	if !q.Succeeded || q.Withdrawn() || !k.Catalog.Tree.Get(q.From).IsDir() {
@@ -47,7 +50,9 @@ func (k *Manager) awaitsSuccessor(q *queued) bool {
 			s.expanded, s.asked, s.passed = true, false, false
 		}
 	}
-	if !s.asked && sender.Compared { // a barrier would wait for the first comparison, and that for this move
+	// Before the first comparison has ended, a barrier would deadlock: it waits for the comparison, which waits for
+	// this move.
+	if !s.asked && sender.Compared {
 		s.asked, s.barrier = true, k.Barriers.AskForNewEntries(sender, q.From)
 	}
 	if !s.passed {
@@ -60,7 +65,8 @@ func (k *Manager) awaitsSuccessor(q *queued) bool {
 	return true
 }
 
-// askForEntries asks the senders of a move's message to announce its entries. They ignore a later second answer.
+// askForEntries asks the senders of a Move message to announce the single entries of that move. finish answers the same
+// message again later, which the senders ignore.
 func (k *Manager) askForEntries(q *queued) {
 	for _, s := range q.senders {
 		if s.ofMessage {
