@@ -139,9 +139,10 @@ func (s *Manager) FlushHeld(p *Peer) {
 	}
 }
 
-// dropHeld drops the held announcements. Call it when the peer is known to have the same tree.
+// dropHeld drops the held announcements. Call it when the peer is known to have the same tree. A queue with the
+// answer to a barrier stays: the peer waits for that answer, and its root can arrive before the answer is sent.
 func (p *Peer) dropHeld() {
-	if !p.mayHold() || p.flushing || p.inBatch || len(p.out) == 0 {
+	if !p.mayHold() || p.flushing || p.inBatch || p.queuedAnswers > 0 || len(p.out) == 0 {
 		return
 	}
 	p.out, p.deferred, p.heldSince, p.DrainedAt = nil, false, time.Time{}, time.Now()
