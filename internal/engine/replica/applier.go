@@ -1,7 +1,8 @@
 package replica
 
-// The applier carries out one plan at one path: it fetches the content, has package placer put it in place, and
-// records the result. It owns the directories' pending deletions, and the versions that are being flushed.
+// The applier carries out a reconcile.Plan for one path: it fetches the content, has package placer put it in place,
+// and records the result. apply.go explains the steps. It owns the pending deletions of directories, and the versions
+// that are being flushed to disk.
 //
 // It may change the folder's files, the records and the tree. It is below the publisher, because a rebase writes a
 // file.
@@ -11,6 +12,7 @@ type applier struct {
 	mountView *mountView
 	backlog   *backlog
 
-	justFlushed []*incoming // in this turn
+	// justFlushed has the versions whose flush has ended in this turn: see expireFlushes.
+	justFlushed []*incoming
 	dirBarrier  deleteBarrier
 }

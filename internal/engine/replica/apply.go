@@ -11,11 +11,31 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// This file carries out the plan for an incoming version, also where that makes a conflict copy.
+// A peer's version must replace a file that a user may be editing at that very moment, and the machine may lose power
+// at any point. Neither may lose content. Once the content is in a temporary file (apply_fetch.go), a version takes
+// these steps:
+//
+//	verify   The path must match its record. Otherwise the user's change is scanned and published first.
+//	prepare  The change on disk, a put, is described to package placer, which logs its intent (apply_put.go).
+//	flush    The content and the intent become durable, usually in the background (apply_durable.go).
+//	         The version then starts again at verify.
+//	commit   The placer swaps the file in, and the record is updated. The old file, now displaced, goes to
+//	         the history or becomes a conflict copy.
+//	finish   The entry enters the tree.
+//
+// If a step fails or has to wait, the version stays queued, and apply_failed.go decides when it is retried.
+//
+// These invariants hold:
+//
+//   - The swap, the record and the tree change in one call on the loop, so the swap's event finds no local change.
+//   - A version never overwrites a file. The placer checks the displaced file, and puts it back if a user has just
+//     written to it.
+//
+// This file has the sequence, including conflict copies. The other apply_ files each handle one step or special case.
 
-// apply carries out a plan on disk, in the records and in the tree. If the path does not match its record, it changes
-// nothing and returns errChangedHere: the user's change is published first. done is also false if flush goes on in the
-// background.
+// apply carries out a plan on disk, in the records and in the tree, and reports whether it is complete. If the path
+// does not match its record, apply changes nothing and returns errChangedHere, so that the user's change is published
+// first. done is false without an error if flush continues in the background.
 func (ap *applier) apply(in *incoming, plan reconcile.Plan, flush flushFunc) (done bool, err error) {
 	if err := ap.verifyUnchanged(in.path, in.theirs); err != nil {
 		return false, err
@@ -26,7 +46,8 @@ func (ap *applier) apply(in *incoming, plan reconcile.Plan, flush flushFunc) (do
 	if plan.Copy != nil && plan.Copy == in.theirs {
 		return ap.applyCopyOfTheirs(in, plan, flush)
 	}
-	// the loser is not on this disk: a node that has it makes the copy
+	// The synced version has lost the conflict, but the disk has a held change in its place. A node that has the losing
+	// content makes the conflict copy.
 	if plan.Copy != nil && ap.at(in.path).held != nil {
 		plan = reconcile.Plan{Entry: in.theirs}
 	}
@@ -38,7 +59,9 @@ func (ap *applier) apply(in *incoming, plan reconcile.Plan, flush flushFunc) (do
 	return ap.applyPut(in, put, plan.CopyEntry(), flush)
 }
 
-// putOf is newPut for e, which is made of an incoming version. It decides whether a file with the right content stays.
+// putOf returns the put that changes in.path to e, the entry that results from the incoming version. over is as for
+// newPut. A file that already has the right content only gets new metadata, unless it needs a new inode or becomes a
+// hard link to another file.
 func (ap *applier) putOf(in *incoming, e *merkle.Entry, over *change) (placer.Put, error) {
 	put := ap.newPut(in.path, e, &in.content, over)
 	put.DirMTime, put.Away = in.dirMTime, in.away
@@ -55,10 +78,11 @@ func (ap *applier) putOf(in *incoming, e *merkle.Entry, over *change) (placer.Pu
 	return put, err
 }
 
-// applyPut is apply for the put of a version. loser is the entry of the conflict copy that it makes, or nil.
+// applyPut prepares, commits and finishes the put of an incoming version. loser is the entry for the conflict copy of
+// the displaced file, or nil. The results are those of apply.
 func (ap *applier) applyPut(in *incoming, put placer.Put, loser *merkle.Entry, flush flushFunc) (done bool, err error) {
 	if put.Action() == placer.RemoveDir && put.Entry.Live() && ap.hasLive(in.path) {
-		return ap.besideDir(in, put.Entry, flush)
+		return ap.applyOverLiveDir(in, put.Entry, flush)
 	}
 	if err := ap.keepLocalWork(&put); err != nil {
 		return false, err
@@ -80,7 +104,8 @@ func (ap *applier) applyPut(in *incoming, put placer.Put, loser *merkle.Entry, f
 	return true, nil
 }
 
-// commitVersion is commitPut for an incoming version.
+// commitVersion commits the prepared put of an incoming version. The displaced file becomes a conflict copy if the put
+// names one, and otherwise goes to the history.
 func (ap *applier) commitVersion(in *incoming, p *placer.Prepared, loser *merkle.Entry) error {
 	if err := ap.dismissJournals(p); err != nil {
 		return err
@@ -92,7 +117,7 @@ func (ap *applier) commitVersion(in *incoming, p *placer.Prepared, loser *merkle
 	return ap.commitPut(p, func(d placer.Displaced) {
 		switch {
 		case d.CopyPath != "":
-			ap.keepLoser(in, d, loser)
+			ap.keepAsConflictCopy(in, d, loser)
 		case in.own:
 			ap.keepDisplaced(d)
 		default:
@@ -101,9 +126,9 @@ func (ap *applier) commitVersion(in *incoming, p *placer.Prepared, loser *merkle
 	})
 }
 
-// keepLoser makes the file that a version has displaced a conflict copy, with the entry loser. That is nil for a
-// file that was never synced.
-func (ap *applier) keepLoser(in *incoming, d placer.Displaced, loser *merkle.Entry) {
+// keepAsConflictCopy renames the displaced file d to its conflict copy, and adds the copy to the tree with the entry
+// loser. If loser is nil, the file was never synced, and the scanner finds the copy as a new file.
+func (ap *applier) keepAsConflictCopy(in *incoming, d placer.Displaced, loser *merkle.Entry) {
 	info, copied := ap.keepDisplaced(d)
 	if !copied {
 		return
@@ -124,7 +149,8 @@ func (ap *applier) keepLoser(in *incoming, d placer.Displaced, loser *merkle.Ent
 	ap.noteConflict(in, d.CopyPath, loser)
 }
 
-// indexedBlocks returns the blocks of e if the index has them for path. Otherwise the file has to be read again.
+// indexedBlocks returns the block list that the index stores for path, if that list describes the content of e.
+// Otherwise it returns nil.
 func (ap *applier) indexedBlocks(path string, e *merkle.Entry) merkle.BlockList {
 	if e.Kind != merkle.File {
 		return nil
@@ -136,7 +162,8 @@ func (ap *applier) indexedBlocks(path string, e *merkle.Entry) merkle.BlockList 
 	return list
 }
 
-// applyOwn is apply for a plan that this node has made under its own stamp. The path may be ignored here.
+// applyOwn applies a plan that this node has made itself, with the stamp of op. If the path is ignored here, only the
+// tree changes.
 func (ap *applier) applyOwn(in *incoming, plan reconcile.Plan, op operation, flush flushFunc) error {
 	if ap.ignoresIncoming(in) {
 		ap.applyIgnored(in, plan)
@@ -147,7 +174,8 @@ func (ap *applier) applyOwn(in *incoming, plan reconcile.Plan, op operation, flu
 	return nil
 }
 
-// finish makes e, which is now in place, the synced version.
+// finish makes e the synced version of in.path, after the disk has been dealt with. It ends any hold at the path, and
+// notifies everything that depends on the new version.
 func (ap *applier) finish(in *incoming, e *merkle.Entry) {
 	h, before := ap.at(in.path).held, ap.tree.Get(in.path)
 	if h != nil && h.Reason == index.HeldCrashRemnant && e.Live() || ap.lostVersions.Replaces(e, before) {
@@ -190,7 +218,8 @@ func (ap *applier) finish(in *incoming, e *merkle.Entry) {
 	}
 }
 
-// applyCopyOfTheirs is apply for a conflict that this node's version wins: the peer's becomes a conflict copy.
+// applyCopyOfTheirs applies a conflict that this node's version wins. It first stores the peer's version as a conflict
+// copy, and then gives the path the joined entry.
 func (ap *applier) applyCopyOfTheirs(in *incoming, plan reconcile.Plan, flush flushFunc) (done bool, err error) {
 	if copyPlan := reconcile.Merge(plan.CopyPath, ap.tree.Get(plan.CopyPath), plan.CopyEntry()); copyPlan.Entry != nil {
 		if ap.paths.publishesFirst(plan.CopyPath) {
@@ -222,15 +251,16 @@ func (ap *applier) applyCopyOfTheirs(in *incoming, plan reconcile.Plan, flush fl
 	return ap.applyPut(in, put, nil, flush)
 }
 
-// applyAsCopy applies a version as the conflict copy that plan makes of it. copyPlan is the plan for that path.
+// applyAsCopy puts the content of in at plan.CopyPath, as a conflict copy. copyPlan is the plan for the copy's path.
 func (ap *applier) applyAsCopy(in *incoming, plan, copyPlan reconcile.Plan, flush flushFunc) (done bool, err error) {
 	beside := &incoming{path: plan.CopyPath, theirs: plan.Copy, from: in.from, isCopy: true, content: in.content.Take()}
 	done, err = ap.apply(beside, copyPlan, flush)
-	in.content = beside.content // for the next try
+	in.content = beside.content // in keeps any unused content for a retry
 	return done, err
 }
 
-// verifyUnchanged checks that a path on disk matches its record, before e is put there.
+// verifyUnchanged checks that path has no undiscovered local change, before e is put there. If it has one, the path is
+// marked for a scan, and the error is errChangedHere or errIgnoredInTheWay.
 func (ap *applier) verifyUnchanged(path string, e *merkle.Entry) error {
 	if ap.at(path).held != nil {
 		return ap.asUndone(path) // the local difference is known, and is to be displaced
@@ -245,7 +275,7 @@ func (ap *applier) verifyUnchanged(path string, e *merkle.Entry) error {
 		return nil // The put replaces nothing. Until the path is examined, though, the same file may already be there.
 	}
 	info, err := ap.root.Lstat(path)
-	sameDir := have.Kind == merkle.Dir && info.Kind == safefs.Dir && have.Mode == info.Mode // with any inode
+	sameDir := have.Kind == merkle.Dir && info.Kind == safefs.Dir && have.Mode == info.Mode // the inode may differ
 	switch {
 	case ap.isAbsent(path, err):
 		if have.Kind == 0 {
@@ -262,7 +292,8 @@ func (ap *applier) verifyUnchanged(path string, e *merkle.Entry) error {
 	return nil // there is nothing to delete
 }
 
-// mismatchError scans a path that does not match its record, and returns why nothing can be put there.
+// mismatchError schedules a scan of a path that does not match its record, and returns the error that says why no
+// version can be put there.
 func (ap *applier) mismatchError(path string) error {
 	ap.markForScan(path)
 	if now := ap.folder.DiskAt(path); now.Kind != 0 && ap.ignores(path, now.Kind == merkle.Dir) {
@@ -271,7 +302,8 @@ func (ap *applier) mismatchError(path string) error {
 	return errChangedHere
 }
 
-// applyInTree makes e the synced entry without changing the disk. If e is nil, the old entry stays.
+// applyInTree makes e the synced entry without changing the disk. If e is nil, the old entry stays, and only a
+// directory's announced mtime may be noted.
 func (ap *applier) applyInTree(in *incoming, e *merkle.Entry) {
 	switch {
 	case e != nil:

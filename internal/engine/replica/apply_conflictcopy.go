@@ -7,10 +7,13 @@ import (
 	"resonate/merkle"
 )
 
-// setAside makes a conflict copy of what a user has put at a path. The copy is published like any new file.
+// This file turns an unpublished local file into a conflict copy. apply.go makes the conflict copies of synced
+// versions.
+
+// setAside renames the user's file or directory at path to a conflict copy, which the scanner then finds as a new file.
 //
-// After a crash, the empty path counts neither as a deletion nor as a rename. If restore is not nil, the user's change
-// is being undone, and that synced version is put back. Otherwise the path is one that this disk does not have.
+// It logs an intent first, so that after a crash the empty path counts neither as a deletion nor as a rename. restore
+// is the synced version that belongs at path afterwards, or nil if none is to be put back.
 func (ap *applier) setAside(path string, restore *merkle.Entry) (copyPath string, err error) {
 	ap.readOnly.UndoAt(path)
 	info, err := ap.root.Lstat(path)

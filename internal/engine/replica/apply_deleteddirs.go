@@ -15,9 +15,20 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// This file finishes a peer's deletion of a directory. Until its contents are gone, the deletion is pending.
+// A peer's deletion of a directory can arrive before the deletions of its files, and other nodes may have added files
+// to it meanwhile. So the tombstone enters the tree at once, but the directory stays on disk with the flag
+// deletePending, and this node does not pass the deletion on yet. An implied directory, which exists only because a
+// path in it has an entry, gets the same flag. The pending deletion ends in one of these ways:
+//
+//   - The last live entry in the directory is deleted. The directory is removed (removeEmptied).
+//   - Live entries remain after the peers have announced everything. The directory is published again
+//     (finishDelete). If the node that deleted it is not connected, that node may still have deletions to send,
+//     and the directory waits for it with the flag deleterAway.
+//   - Only files that are not synced remain. The directory stays with the flag keptNonEmpty
+//     (apply_nonemptydirs.go).
 
-// finishDirs runs when nothing is in flight. It finishes the pending deletions of directories, and sets their mtimes.
+// finishDirs finishes the pending deletions of directories, and sets the mtimes that are due. It does nothing while
+// versions are in flight.
 func (ap *applier) finishDirs(now time.Time) {
 	if ap.backlog.busy(flowing) {
 		return
@@ -31,7 +42,7 @@ func (ap *applier) finishDirs(now time.Time) {
 	if ap.paths.count(deletePending) > 0 && (ap.compareWithPeers() || !ap.passedBarrier(now)) {
 		return
 	}
-	for _, dir := range slices.Backward(ap.paths.sorted(deletePending)) { // a directory after those in it
+	for _, dir := range slices.Backward(ap.paths.sorted(deletePending)) { // children before parents
 		if !ap.paths.any(changedHere, folder.Below(dir)) { // a change below may wait for a lock, and keeps it alive
 			ap.finishDelete(dir)
 		}
@@ -46,7 +57,8 @@ func (ap *applier) finishDirs(now time.Time) {
 }
 
 // compareWithPeers starts a comparison with each peer whose tree differs, unless one was made already. It reports
-// whether any is running: the peer may know an implied directory.
+// whether any comparison is running. A pending deletion waits for those, because a peer may have the entry of an
+// implied directory.
 func (ap *applier) compareWithPeers() bool {
 	for _, p := range ap.peers {
 		if p.Root != ap.tree.Root().State {
@@ -58,13 +70,14 @@ func (ap *applier) compareWithPeers() bool {
 	return ap.backlog.busy(comparing)
 }
 
-// A deleteBarrier is the latest barrier for which pending deletions of directories wait.
+// A deleteBarrier is the latest barrier that the applier has requested: see passedBarrier.
 type deleteBarrier struct {
 	asked   time.Time
 	barrier *barriers.Barrier // the barrier begun at that time
 }
 
-// passedBarrier reports whether the peers have passed a barrier since the tree last changed. A busy peer that deletes a
+// passedBarrier reports whether the peers have announced all their changes, which a barrier proves. It requests a new
+// barrier if the last one predates the latest change, or if a peer has not answered it. A busy peer that deletes a
 // directory may take a while to announce what became of its contents.
 func (ap *applier) passedBarrier(now time.Time) bool {
 	s := &ap.dirBarrier
@@ -76,14 +89,15 @@ func (ap *applier) passedBarrier(now time.Time) bool {
 	return s.barrier.Passed()
 }
 
-// expectsMoreChanges reports whether peers may still announce something that clears the way for a version. What one
-// peer did in order must not become a conflict on another node.
+// expectsMoreChanges reports whether peers may still announce a change that clears the way for e, which was received at
+// came. Changes that one peer made in order must not become a conflict here just because they arrive in another order.
+// The wait ends after maxArrival.
 func (ap *applier) expectsMoreChanges(e *merkle.Entry, came, now time.Time) bool {
 	return now.Sub(came) < maxArrival && (ap.backlog.busy(comparing) || !ap.passedBarrier(now) || ap.awaitsAuthor(e.Version))
 }
 
-// deleterIsAway reports whether a directory has to wait for the node that deleted it, which is away. For a directory
-// without an entry, it checks the author of something in it.
+// deleterIsAway reports whether the pending deletion of dir has to wait for its author to connect. If dir has no entry,
+// the author of its first live entry is awaited instead.
 func (ap *applier) deleterIsAway(dir string) bool {
 	if len(ap.peers) == 0 {
 		return len(ap.members) > 0
@@ -100,11 +114,12 @@ func (ap *applier) deleterIsAway(dir string) bool {
 	return e != nil && ap.awaitsAuthor(e.Version)
 }
 
-// keepsOwnIn reports whether a version by this node is still live in a deleted directory, although the tree has all
-// that the deletion did. The node that deleted it then has nothing to add. It may never connect: a disk or a server may
-// carry its changes. Other nodes leave the directory to this one, since they may not know its mode.
+// keepsOwnIn reports whether the deleted directory dir contains a live version by this node, and this node has already
+// seen all changes up to the deletion. It then publishes dir again without waiting for the deletion's author, who has
+// nothing to add. That author may never connect, because a carried disk or a store may bring its changes. Other nodes
+// leave the directory to this one, since they may not know its mode.
 func (ap *applier) keepsOwnIn(dir string) bool {
-	if e := ap.tree.Get(dir); e != nil && !ap.catalog.Seen().Covers(e.Version.Vector) { // else it may have expired
+	if e := ap.tree.Get(dir); e != nil && !ap.catalog.Seen().Covers(e.Version.Vector) { // a missing tombstone may have expired
 		return false
 	}
 	for path, e := range ap.tree.All(dir) {
@@ -115,14 +130,15 @@ func (ap *applier) keepsOwnIn(dir string) bool {
 	return false
 }
 
-// awaitsAuthor reports whether the author of v is away, and no send-only peer has all that the author did up to v.
+// awaitsAuthor reports whether changes that belong with v can only come from its author, who is not connected. A
+// send-only peer that has seen the author's changes up to v stands in for the author.
 func (ap *applier) awaitsAuthor(v merkle.Version) bool {
 	return ap.isAway(v.Author) && !anyKey(ap.peers, func(id merkle.NodeID) bool {
 		return ap.peers[id].SendOnly && ap.peers[id].Seen.Of(v.Author) >= v.Stamp
 	})
 }
 
-// retryDeletes retries the directories that wait for the node that deleted them, as far as due selects them.
+// retryDeletes resumes the deletions of directories that wait for their author, for each directory that due selects.
 func (ap *applier) retryDeletes(due func(dir string) bool) {
 	for dir := range ap.paths.with(deleterAway) {
 		if due(dir) {
@@ -133,7 +149,8 @@ func (ap *applier) retryDeletes(due func(dir string) bool) {
 	}
 }
 
-// quietTime is how long nothing must have changed before finishDirs acts.
+// quietTime is how long the tree must have been unchanged before the applier assumes that a series of related changes
+// is complete.
 const quietTime = 100 * time.Millisecond
 
 // finishDelete removes a directory that a peer deleted, or publishes it again if it has live entries.
@@ -158,7 +175,7 @@ func (ap *applier) finishDelete(dir string) {
 		return
 	}
 	if ap.hasLive(dir) || ap.lacksContentIn(dir) {
-		if ap.o.guest || ap.deleterIsAway(dir) { // the members would overrule a guest's version
+		if ap.o.guest || ap.deleterIsAway(dir) { // members would overrule a guest's version of dir
 			ap.paths.mark(dir, deleterAway)
 			ap.announceDeletedDir(dir) // other nodes wait for the same peer
 			return
@@ -175,7 +192,7 @@ func (ap *applier) finishDelete(dir string) {
 		return
 	}
 	ap.announceDeletedDir(dir)
-	if err := ap.removeLeft(dir); errors.Is(err, safefs.ErrInUse) { // on Windows, a shell may work in it
+	if err := ap.removeDeletedDir(dir); errors.Is(err, safefs.ErrInUse) { // on Windows, it may be a shell's working directory
 		ap.paths.mark(dir, keptNonEmpty)
 		ap.problem(dir, "deleted on another machine, but kept here because a program uses it",
 			"close it in that program, and remove it")
@@ -192,15 +209,16 @@ func (ap *applier) finishDelete(dir string) {
 	ap.removeEmptied(dirOf(dir))
 }
 
-// lacksContentIn reports whether a peer's file in a directory has long been waiting for its content. The nodes on the
-// way here do not download it while the directory is deleted.
+// lacksContentIn reports whether an incoming file below dir has been reported as having no source for its content. Such
+// a file keeps dir alive, because the nodes that would relay the content do not download it while dir is deleted.
 func (ap *applier) lacksContentIn(dir string) bool {
 	covers := folder.Below(dir)
 	return ap.paths.anyIncoming(func(in *incoming) bool { return in.reported && in.awaitsSource() && covers(in.path) })
 }
 
-// deleteByProducts deletes the files in a deleted directory if all are by-products. They go to the history. These are
-// ordinary deletions by this node, so nodes of all releases converge.
+// deleteByProducts deletes the live files in a deleted directory if all of them are by-products (see
+// reconcile.IsByProduct), which should not bring the directory back. The files go to the history. They are published as
+// ordinary deletions by this node, so that nodes of all releases converge.
 func (ap *applier) deleteByProducts(dir string) error {
 	var paths []string
 	for path, e := range ap.tree.All(dir) {
@@ -229,7 +247,7 @@ func (ap *applier) deleteByProducts(dir string) error {
 	return nil
 }
 
-// announceDeletedDir announces a directory's deletion, which was withheld while it was pending.
+// announceDeletedDir announces the tombstone of dir to all peers. It was not passed on while the deletion was pending.
 func (ap *applier) announceDeletedDir(dir string) {
 	if e := ap.tree.Get(dir); e == nil || e.Live() {
 		return
@@ -239,8 +257,9 @@ func (ap *applier) announceDeletedDir(dir string) {
 	}
 }
 
-// removeEmptied removes directories that a peer deleted as soon as their last live entry is gone. It runs before the
-// acknowledgement: a user who waits for the deletion looks then, and under load finishDirs runs late.
+// removeEmptied removes dir if its deletion is pending and its last live entry is gone, and then tries its parents. It
+// runs before that entry's deletion is acknowledged, because a user who waits for the acknowledgement expects the
+// directory to be gone, and under load finishDirs runs late.
 func (ap *applier) removeEmptied(dir string) {
 	for ap.at(dir).is(deletePending|deleterAway) && !ap.tree.Get(dir).Live() && !ap.at(dir).is(unpublished) && !ap.hasLive(dir) {
 		switch {

@@ -18,21 +18,23 @@ import (
 	"resonate/pkg/sys/errkind"
 )
 
-// This file creates and removes directories, and makes way for them.
+// This file creates and removes directories for incoming versions (apply.go), and resolves the conflicts between a
+// directory and a file of the same name. apply_deleteddirs.go finishes the deletions that have to wait.
 
-// besideDelay is how long a version that replaces a directory waits for the deletions in it, which arrive one by one.
-const besideDelay = 5 * quietTime
+// replaceDirDelay is the least time that a version which replaces a directory waits for the deletions of the
+// directory's contents. They arrive one by one.
+const replaceDirDelay = 5 * quietTime
 
-// besideDir handles a version that replaces a directory with live entries. Their deletions may still arrive. If they do
-// not, the directory stays, and the version becomes a conflict copy.
-func (ap *applier) besideDir(in *incoming, e *merkle.Entry, flush flushFunc) (done bool, err error) {
+// applyOverLiveDir applies the file or symlink e at a path where a directory still has live entries. It first waits for
+// their deletions. If those do not arrive, the directory stays, and e becomes a conflict copy.
+func (ap *applier) applyOverLiveDir(in *incoming, e *merkle.Entry, flush flushFunc) (done bool, err error) {
 	for below, old := range ap.tree.All(in.path) {
 		if old.Live() && (len(ap.at(below).incoming) > 0 || ap.at(below).is(unpublished)) {
 			return false, waitFor(below)
 		}
 	}
 	now := time.Now()
-	if now.Sub(ap.sessions.LastChange) < quietTime || now.Sub(in.receivedAt) < besideDelay || ap.expectsMoreChanges(in.theirs, in.receivedAt, now) {
+	if now.Sub(ap.sessions.LastChange) < quietTime || now.Sub(in.receivedAt) < replaceDirDelay || ap.expectsMoreChanges(in.theirs, in.receivedAt, now) {
 		ap.retryAt(in.path, now.Add(quietTime), now)
 		return false, waitFor(in.path)
 	}
@@ -54,8 +56,8 @@ func (ap *applier) besideDir(in *incoming, e *merkle.Entry, flush flushFunc) (do
 	return true, nil
 }
 
-// recordNewDir records a directory that the placer has made, even if it could not set its attributes: it must not look
-// like a user's. It returns the error for the caller.
+// recordNewDir records a directory that the placer has created, and passes the placer's error err through putFailed. It
+// records the directory even if setting its attributes has failed, or the scanner would publish it as a user's.
 func (ap *applier) recordNewDir(path string, disk index.Disk, err error) error {
 	if disk.Kind != 0 {
 		ap.setDisk(path, disk, nil)
@@ -63,14 +65,16 @@ func (ap *applier) recordNewDir(path string, disk index.Disk, err error) error {
 	return ap.putFailed(path, placer.Result{}, err)
 }
 
-// implyDir creates a directory that has no entry, because a path in it has one.
+// implyDir creates an implied directory: one that is needed for a path in it, and whose own version is missing or
+// deleted. It is marked deletePending, so finishDelete publishes it if no version arrives.
 func (ap *applier) implyDir(dir string) error {
-	// After a kill it must not look like a user's: it would be published, and overwrite the real one's attributes.
+	// Without the intent, a run after a kill would take the directory for a user's. It would publish it, and so
+	// overwrite the attributes of the real one.
 	if err := ap.placer.Intend(intent.ImpliedDir(dir)); err != nil {
 		return err
 	}
 	mode := uint32(placer.DefaultDirMode)
-	if last, ok := ap.restorer.Modes.OfDir(dir); ok && !ap.tree.Get(dir).Live() { // a private one stays so
+	if last, ok := ap.restorer.Modes.OfDir(dir); ok && !ap.tree.Get(dir).Live() { // a private directory stays private
 		mode = last&0o1777 | 0o700
 	}
 	disk, err := ap.placer.MakeDir(dir, &merkle.Entry{Kind: merkle.Dir, Mode: mode})
@@ -80,13 +84,15 @@ func (ap *applier) implyDir(dir string) error {
 	ap.setDisk(dir, disk, nil)
 	ap.inherit(dir, nil)
 	ap.paths.mark(dir, deletePending)
-	_ = ap.catalog.WriteAhead() // with its attributes
+	_ = ap.catalog.WriteAhead() // the record, with the directory's attributes, must survive a kill too
 	return nil
 }
 
-// emptyDir ends what is left in a directory that e replaces or deletes. A deleted one stays if it has live entries: a
-// tombstone loses to the directory's contents. If those are all deletions that have failed so far, it waits for them.
-func (ap *applier) emptyDir(path string, e *merkle.Entry) (stays bool, err error) {
+// prepareDirRemoval prepares the removal of the directory at path, which e replaces or deletes. It finishes pending
+// deletions and dismisses held new files in it, as far as they are in the way. stays reports that a deleted directory
+// has to stay, because it has live entries. If those are all deletions that have failed so far, the error is a wait for
+// one of them.
+func (ap *applier) prepareDirRemoval(path string, e *merkle.Entry) (stays bool, err error) {
 	if e.Live() {
 		ap.finishDeletesBelow(path)
 		ap.dismissBelow(path)
@@ -101,7 +107,8 @@ func (ap *applier) emptyDir(path string, e *merkle.Entry) (stays bool, err error
 	return ap.hasLive(path), nil
 }
 
-// commitDirRemoval removes a directory. If it has unknown contents, these are scanned, and a deletion stays pending.
+// commitDirRemoval removes a directory. If the directory turns out not to be empty, its contents are scanned. A
+// deletion then becomes pending, and a replacement fails.
 func (ap *applier) commitDirRemoval(p *placer.Prepared) error {
 	_, err := p.Commit()
 	switch {
@@ -117,7 +124,7 @@ func (ap *applier) commitDirRemoval(p *placer.Prepared) error {
 	return err
 }
 
-// deferDeletion notes that a deleted directory, which have describes, stays while it has live entries.
+// deferDeletion marks the deletion of the directory at path as pending. have describes the directory on disk.
 func (ap *applier) deferDeletion(path string, have index.Disk) {
 	if ap.catalog.CurrentDisk(path).Kind != merkle.Dir { // it was a held change, and its contents need its record
 		ap.setDisk(path, have, nil)
@@ -125,7 +132,8 @@ func (ap *applier) deferDeletion(path string, have index.Disk) {
 	ap.paths.mark(path, deletePending)
 }
 
-// stuckDeletion returns a live path below dir if peers have deleted all such paths, and each removal has failed.
+// stuckDeletion checks whether every live path below dir has an incoming deletion that this node has failed to apply.
+// If so, it returns one of those paths, and otherwise "".
 func (ap *applier) stuckDeletion(dir string) (last string) {
 	for path, e := range ap.tree.All(dir) {
 		if !e.Live() || ap.catalog.Skips(path, e.IsDir()) {
@@ -140,7 +148,7 @@ func (ap *applier) stuckDeletion(dir string) (last string) {
 	return last
 }
 
-// scanChildren scans the direct children of a directory that has unknown contents.
+// scanChildren schedules a scan of each name that is in dir on disk.
 func (ap *applier) scanChildren(dir string) {
 	entries, err := ap.root.ReadDir(dir)
 	if err != nil {
@@ -151,14 +159,14 @@ func (ap *applier) scanChildren(dir string) {
 	}
 }
 
-// prepareParents ensures that the directory of e, a version of path, exists if e is live. A synced file in its place
-// becomes a conflict copy. came is when e was announced, or zero.
+// prepareParents creates the missing parent directories for e, a live version of path, or returns what to wait for. If
+// a synced file has the name of a parent, that file becomes a conflict copy. came is when e was received, or zero.
 func (ap *applier) prepareParents(path string, e *merkle.Entry, came time.Time) error {
 	dir := dirOf(path)
 	if dir == "" || !e.Live() {
 		return nil
 	}
-	if ap.undoInWay(dir) {
+	if ap.clearHeldParent(dir) {
 		return waitFor(dir)
 	}
 	if rec := ap.catalog.Record(dir); rec != nil && rec.Disk().Kind == merkle.Dir {
@@ -196,13 +204,14 @@ func (ap *applier) prepareParents(path string, e *merkle.Entry, came time.Time) 
 	return ap.applyOwn(&incoming{path: dir, theirs: plan.Entry}, plan, op, ap.flushNow)
 }
 
-// inherit gives the recorded path what a file that is created in its directory gets. e is as for inheritGroup.
+// inherit gives a new file or directory the default ACL and the group of its parent, as if it had been created there
+// and not renamed into it. e is as for inheritGroup.
 func (ap *applier) inherit(path string, e *merkle.Entry) {
 	ap.reportNotInherited(path, ap.metadata.Inherit(path, e))
 	ap.inheritGroup(path, e)
 }
 
-// inheritRestored is inherit for what a command has put at path.
+// inheritRestored is like inherit, for a file that a user's command has put at path (apply_restore.go).
 func (ap *applier) inheritRestored(path string) {
 	ap.reportNotInherited(path, ap.metadata.InheritRestored(path, path, time.Now()))
 	ap.inheritGroup(path, nil)
@@ -241,7 +250,8 @@ func (ap *applier) inheritGroup(path string, e *merkle.Entry) {
 	}
 }
 
-// dirAttributes returns the attributes with which an implied directory is published.
+// dirAttributes returns the attributes with which this node publishes a directory that has to stay because of its
+// contents. It also stores the extended attributes that it reads in disk.
 func (ap *applier) dirAttributes(dir string, disk *index.Disk) *merkle.Attributes {
 	attrs := &merkle.Attributes{Kind: merkle.Dir, Mode: disk.Mode, Owner: ap.folder.OwnOwner()}
 	if local := ap.folder.LocalMode(attrs); local != 0 { // the disk does not show the synced mode

@@ -10,11 +10,14 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// A directory is announced with its mtime, which this node sets when the contents have arrived, and again after it has
-// swapped an edited or downloaded file in. A later change of its names, by a peer or here, moves the mtime forward for
-// good: programs go by it to know when to list the directory again. The announced mtime is then forgotten.
+// A new directory should get the mtime that it has on its sender, but creating its files changes that time. So this
+// node stores the announced mtime in the record, and sets it when the contents have arrived. It sets it again after it
+// has swapped in an edited or downloaded file, since no name has changed then.
+//
+// When a peer or a user later adds, removes or replaces a name, the announced mtime is forgotten. The directory's mtime
+// must then move forward, because programs use it to decide when to list the directory again.
 
-// noteDirMTime notes a directory's mtime as a peer has it.
+// noteDirMTime stores the mtime that a peer has announced for dir, and schedules it to be set.
 func (ap *applier) noteDirMTime(dir string, mtime int64) {
 	if rec := ap.catalog.EnsureRecord(dir); rec.DirMTime() != mtime {
 		rec.SetDirMTime(mtime)
@@ -23,7 +26,7 @@ func (ap *applier) noteDirMTime(dir string, mtime int64) {
 	ap.paths.mark(dir, mtimeDue)
 }
 
-// forgetDirMTime lets a directory keep the mtime that the disk gives it.
+// forgetDirMTime drops the announced mtime of dir, which then keeps the mtime that the file system gives it.
 func (ap *applier) forgetDirMTime(dir string) {
 	if rec := ap.catalog.Record(dir); rec != nil && rec.DirMTime() != 0 {
 		rec.SetDirMTime(0)
@@ -31,21 +34,23 @@ func (ap *applier) forgetDirMTime(dir string) {
 	}
 }
 
-// restoreDirMTime makes a directory get its announced mtime again, if it has one, when nothing is in flight.
+// restoreDirMTime schedules the announced mtime of dir, if it has one, to be set again by finishDirs.
 func (ap *applier) restoreDirMTime(dir string) {
 	if rec := ap.catalog.Record(dir); rec != nil && rec.DirMTime() != 0 {
 		ap.paths.mark(dir, mtimeDue)
 	}
 }
 
-// isArriving reports whether a directory has an announced mtime, and may still lack names that it had at that time:
-// this node's tree has not been equal to a peer's since.
+// isArriving reports whether dir has an announced mtime, and its original contents may still be arriving. That is so
+// until this node is known to have seen all changes up to the directory's version.
 func (ap *applier) isArriving(dir string) bool {
 	rec, e := ap.catalog.Record(dir), ap.tree.Get(dir)
 	return rec != nil && rec.DirMTime() != 0 && e != nil && !ap.catalog.Seen().Covers(e.Version.Vector)
 }
 
-// noteApplied keeps or moves the mtime of a directory in which e has taken the place of before, which may be nil.
+// noteApplied updates the mtime of the parent directory after e has replaced before, which may be nil. An edit, or a
+// file of the directory's original contents, keeps the announced mtime. Any other change of a name moves the mtime
+// forward.
 func (ap *applier) noteApplied(in *incoming, before, e *merkle.Entry) {
 	dir := dirOf(in.path)
 	switch {
@@ -66,8 +71,9 @@ func changesName(before, e *merkle.Entry) bool {
 	return before.Kind != e.Kind || before.Target != e.Target || e.Kind == merkle.File && !reconcile.EditsInPlace(before, e)
 }
 
-// isLaterFile reports whether the new file e was written after its arriving directory was announced. A large first sync
-// can take hours, and the trees of a one-way folder may never be equal.
+// isLaterFile reports whether the new file e was written after its directory was announced, and so is not part of the
+// original contents. isArriving alone cannot tell: a large first sync can take hours, and the trees of a one-way folder
+// may never become equal.
 func (ap *applier) isLaterFile(in *incoming, e *merkle.Entry) bool {
 	dir, written := dirOf(in.path), time.Unix(0, e.MTime)
 	published := time.UnixMicro(int64(ap.tree.Get(dir).Version.Stamp))
@@ -75,8 +81,8 @@ func (ap *applier) isLaterFile(in *incoming, e *merkle.Entry) bool {
 		slices.ContainsFunc(in.from, func(p *peer) bool { return written.After(p.Since) })
 }
 
-// noteNameChanged notes that a peer has added, removed or renamed path. A file that is not downloaded changes nothing
-// on this disk, so a lazy node sets the time itself.
+// noteNameChanged lets the mtime of the parent directory move forward, after a peer has added, removed or renamed path.
+// A file that is not downloaded changes nothing on this disk, so a lazy node sets the time itself.
 func (ap *applier) noteNameChanged(path string) {
 	dir := dirOf(path)
 	ap.forgetDirMTime(dir)
@@ -92,20 +98,21 @@ func (ap *applier) noteLocalName(c *change) {
 	}
 }
 
+// applyDirMTime sets the announced mtime of dir on disk, if it differs.
 func (ap *applier) applyDirMTime(dir string) {
 	rec := ap.catalog.Record(dir)
 	if rec == nil || rec.DirMTime() == 0 || rec.Disk().Kind != merkle.Dir {
 		return
 	}
 	info, err := ap.root.Lstat(dir)
-	// a directory with another inode must be scanned first
+	// If the inode differs, a user has replaced the directory, and it must be scanned first.
 	if err == nil && info.Kind == safefs.Dir && info.MTime != rec.DirMTime() && info.Inode == rec.Inode {
 		ap.setDirMTime(dir, rec.DirMTime())
 	}
 }
 
 func (ap *applier) setDirMTime(dir string, mtime int64) {
-	if err := ap.root.SetMTime("apply.hint", dir, mtime); err != nil { // a hint: no content depends on it
+	if err := ap.root.SetMTime("apply.hint", dir, mtime); err != nil { // no content depends on the time
 		ap.log.Debug("cannot set a directory's modification time", "path", dir, "cause", err)
 	}
 }

@@ -11,13 +11,15 @@ import (
 	"resonate/internal/reconcile"
 )
 
-// The folder changes only when the content and the intent are durable. A peer's version waits for that in the
-// background. Its next step is then decided again, since a user may have changed the path meanwhile.
+// This file has the flush step of apply.go. A file may be swapped in only when its content and its intent are on disk,
+// or a power loss could leave an incomplete file at the path. A queued version waits for that in the background, in
+// phaseFlushing. It is then planned again in phaseFlushed, because a user may have changed the path meanwhile.
 
-// A flushFunc makes the log of intents and a content durable. done is false if that has failed, or has only begun.
+// A flushFunc makes the intent log and the content c durable. done is false if the flush has failed, or continues in
+// the background.
 type flushFunc func(c *placer.Content) (done bool, err error)
 
-// flushNow is the flushFunc of a caller that needs the outcome in this turn.
+// flushNow is a flushFunc that blocks until the flush has ended.
 func (ap *applier) flushNow(c *placer.Content) (done bool, err error) {
 	err = ap.flusher.Now(c.ToFlush()...)
 	return err == nil, err
@@ -26,7 +28,8 @@ func (ap *applier) flushNow(c *placer.Content) (done bool, err error) {
 // noFlush is the flushFunc of a caller that has flushed already.
 func noFlush(*placer.Content) (done bool, err error) { return true, nil }
 
-// applyQueued is apply for the first version in the queue of a path. It may leave the version flushing.
+// applyQueued applies the first version in the queue of a path. If that needs a flush, it only starts the flush, and
+// flushEnded resumes the version.
 func (ap *applier) applyQueued(in *incoming, plan reconcile.Plan) error {
 	_, err := ap.apply(in, plan, func(c *placer.Content) (bool, error) {
 		if ap.flusher == nil || in.phase == phaseFlushed {
@@ -41,7 +44,8 @@ func (ap *applier) applyQueued(in *incoming, plan reconcile.Plan) error {
 	return err
 }
 
-// flushEnded lets a version be applied in this turn. After an error it discards the temporary file.
+// flushEnded resumes a version whose flush has ended. If the flush has failed, or the version has left its queue
+// meanwhile, it discards the temporary file.
 func (ap *applier) flushEnded(in *incoming, err error) {
 	in.phase = phaseQueued
 	wanted := slices.Contains(ap.at(in.path).incoming, in)
@@ -57,7 +61,8 @@ func (ap *applier) flushEnded(in *incoming, err error) {
 	}
 }
 
-// expireFlushes restarts the versions that were flushed but not applied: the next commit drops their intents.
+// expireFlushes resets the versions that were flushed in this turn but not applied. The next commit of the index drops
+// their intents, so they need another flush.
 func (ap *applier) expireFlushes() {
 	for _, in := range ap.justFlushed {
 		if in.phase == phaseFlushed {
@@ -75,7 +80,8 @@ func (ap *applier) intendNow(i index.Intent) error {
 	return ap.flusher.Now()
 }
 
-// afterIntent runs put on the loop when i is durable, and returns its result. The loop must not call it.
+// afterIntent logs the intent i, runs put on the loop once i is durable, and returns the result. It blocks, so the loop
+// must not call it.
 func (ap *applier) afterIntent(i index.Intent, put func() error) error {
 	outcome := make(chan error, 1)
 	ended := func(err error) {

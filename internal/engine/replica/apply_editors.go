@@ -9,9 +9,12 @@ import (
 	"resonate/merkle"
 )
 
-// This file connects package editors to the changes of the folder.
+// Most editors close a file after reading it, and may save their old text over a peer's version, or under a name that a
+// peer has removed. Package editors detects that. This file tells it which files were in use when a version was
+// applied.
 
-// useOf returns what shows that a program has the file at path in memory, although it is not open now.
+// useOf returns the signs that an editor has the file at path loaded, although the file is not open now: a version has
+// had to wait for the file, or an office program has a lock file for it.
 func (ap *applier) useOf(path string) (use editors.Use) {
 	use.Since, use.Waited = ap.waits.Since(path)
 	if in := ap.at(path).first(); in != nil && (!use.Waited || in.receivedAt.Before(use.Since)) {
@@ -22,7 +25,8 @@ func (ap *applier) useOf(path string) (use editors.Use) {
 	return use
 }
 
-// wasInUse is useOf for a file that is renamed or deleted, which any editor with a lock file may save again.
+// wasInUse reports whether an editor may save the file at path again after a peer's rename or deletion. Unlike useOf,
+// it counts the lock file of any known editor.
 func (ap *applier) wasInUse(path string) bool {
 	locks := editors.LockFiles(path)
 	return ap.useOf(path).Waited || slices.ContainsFunc(locks[:], ap.isOwnLock)
@@ -34,8 +38,8 @@ func (ap *applier) isOwnLock(path string) bool {
 	return ap.at(path).is(unpublished) || e.Live() && (e.Version.Origin().Node == ap.self || ap.editors.WroteLock(path))
 }
 
-// filesInUse returns the files at and below a path that programs have open. In a large directory it goes by the lock
-// files alone.
+// filesInUse returns the files at and below top that programs have open, or for which an editor here has a lock file.
+// In a large directory it checks only the lock files.
 func (ap *applier) filesInUse(top string) (files []string) {
 	probe, asksSystem := ap.mountView.probe(), !ap.isLargeTree(top)
 	if !ap.tree.Get(top).IsDir() {
@@ -55,7 +59,8 @@ func (ap *applier) filesInUse(top string) (files []string) {
 	return slices.Compact(files)
 }
 
-// noteRemoved is called when a peer's version e has removed a file, perhaps as a part of a rename.
+// noteRemoved tells package editors that a peer's version e has removed the file at path, and gives it the new name if
+// that was part of a rename.
 func (ap *applier) noteRemoved(path string, e *merkle.Entry) {
 	if editors.DocumentOf(path) != "" && ap.isOwnLock(path) {
 		ap.editors.LockRemoved(path)
@@ -70,7 +75,8 @@ func (ap *applier) noteRemoved(path string, e *merkle.Entry) {
 	ap.editors.Removed(path, to)
 }
 
-// reportRestoredNames has all nodes list the names that a save has brought back after a peer's rename or deletion.
+// reportRestoredNames finds the files that a program has saved under their old names after a peer's rename or deletion,
+// and records them so that resonate conflicts lists them.
 func (ap *applier) reportRestoredNames(now time.Time) {
 	for _, split := range ap.editors.CheckFiles(now, ap.mountView.probe().IsOpen) {
 		if split.New == "" || !ap.tree.Get(split.New).Live() {

@@ -16,13 +16,16 @@ import (
 	"resonate/syncproto"
 )
 
-// The problem of a version whose data does not match its hash.
+// This file decides what happens when a step of apply.go fails or has to wait.
+
+// These texts report a version whose downloaded data does not match its hash.
 const (
 	causeChanging  = "it keeps changing on the machine that sends it, or is damaged there"
 	remedyChanging = "close it in the program that writes it, ignore it, or run there: resonate check -read; resonate retries automatically"
 )
 
-// blocked notes why a version cannot go on, and when it is tried again.
+// blocked handles the error that has stopped the version in. It records what the version waits for, and schedules the
+// retry. An unexpected error is reported as a problem, and retried with a back-off of up to 30 seconds.
 func (ap *applier) blocked(in *incoming, err error, now time.Time) {
 	switch o, _ := errors.AsType[obstacle](err); {
 	case o.why == reconcile.ForPath:
@@ -41,12 +44,12 @@ func (ap *applier) blocked(in *incoming, err error, now time.Time) {
 		}
 		ap.backlog.yieldToUser(in, now)
 		ap.backlog.countFutile(in, err, now)
-	case ap.bringBeside(in, err):
+	case ap.copyBesidePath(in, err):
 		return
 	case errors.Is(err, errChangedHere):
 		ap.backlog.yieldToUser(in, now)
 		ap.backlog.countFutile(in, err, now)
-	case errors.Is(err, transfer.ErrNoSource): // a new session has it tried again
+	case errors.Is(err, transfer.ErrNoSource): // a new session retries it sooner
 		in.tries++
 		in.pause(reconcile.ForSource, now.Add(30*time.Second))
 		if ap.catalog.IsWithheld(in.path) {

@@ -2,6 +2,8 @@ package replica
 
 import "resonate/internal/reconcile"
 
+// This file lets package gitsync protect a git repository before a version is put in place (apply.go).
+
 // sender returns the peer that has announced a version first. ok is false if none has.
 func (in *incoming) sender() (s reconcile.Sender, ok bool) {
 	if len(in.from) == 0 {
@@ -10,7 +12,7 @@ func (in *incoming) sender() (s reconcile.Sender, ok bool) {
 	return reconcile.Sender{Author: in.theirs.Version.Author, Peer: in.from[0].ID, Seen: in.from[0].Seen}, true
 }
 
-// beforeGitChange protects a git repository from the effects of a step that puts a peer's version in place.
+// beforeGitChange calls the git guard if the step s is about to put a version in place. An error stops the step.
 func (ap *applier) beforeGitChange(in *incoming, s reconcile.Step) error {
 	if s.Do != reconcile.DoPut && s.Do != reconcile.DoAwaitBatch {
 		return nil

@@ -10,19 +10,23 @@ import (
 	"resonate/merkle"
 )
 
-// This file has what applying a version does to a held change at its path, or in its way.
+// This file handles a held local change (approvals.go) that is at the path of an incoming version, or in its way. That
+// happens when the change is being undone, and on a receive-only node. To dismiss a held new path means to remove it
+// from the folder: a file goes to the history.
 
-// asUndone checks that nothing new was written at a path whose change is being undone.
+// asUndone returns errChangedHere if the held change at path is being undone, and the user has written to the path
+// since the change was found. An undo must not discard that new work.
 func (ap *applier) asUndone(path string) error {
 	h := ap.at(path).held
 	if h == nil || !h.Reverting {
 		return nil
 	}
-	return ap.asHeld(h)
+	return ap.verifyHeldUnchanged(h)
 }
 
-// asHeld checks that nothing new was written since a held change was found.
-func (ap *applier) asHeld(h *heldChange) error {
+// verifyHeldUnchanged checks that the file of h is as it was when h was found. If not, it schedules a scan and returns
+// errChangedHere.
+func (ap *applier) verifyHeldUnchanged(h *heldChange) error {
 	if info, err := ap.root.Lstat(h.path); err != nil || folder.SameDisk(h.disk, info) {
 		return nil
 	}
@@ -40,7 +44,8 @@ func (ap *applier) holdsContent(path string, e *merkle.Entry) bool {
 	return err == nil && ap.scanner.verdict(h.disk, info, changecheck.Evidence{Writes: changecheck.SuspectedIf(!h.keepBlocks)}).SameContentAndMode()
 }
 
-// endHeld ends a hold when the synced version is back. It marks an undone path as reverted while others are held.
+// endHeld ends the hold of path, after a synced version has been put there. If that has undone a burst's change, the
+// path gets the flag reverted until no change is held any more.
 func (ap *applier) endHeld(path string) {
 	why := ap.at(path).held.why()
 	undone := why.Is(hold.Burst) && why.Reverting
@@ -52,8 +57,9 @@ func (ap *applier) endHeld(path string) {
 	}
 }
 
-// undoInWay undoes a local change where a peer's version needs a directory. It returns true if the version must wait.
-func (ap *applier) undoInWay(dir string) bool {
+// clearHeldParent removes a held local change at dir, where a peer's version needs a directory. A user's work becomes a
+// conflict copy, and any other change is undone. It returns true if the version must wait.
+func (ap *applier) clearHeldParent(dir string) bool {
 	h := ap.at(dir).held
 	if !h.local() {
 		return false
@@ -63,7 +69,7 @@ func (ap *applier) undoInWay(dir string) bool {
 			ap.problem(dir, "a peer has a directory of this name, and this file cannot become a conflict copy: "+err.Error(), "close or rename it")
 			return true
 		}
-		return ap.undoInWay(dir)
+		return ap.clearHeldParent(dir)
 	}
 	e, isDir := ap.tree.Get(dir), ap.folder.DiskAt(dir).Kind == merkle.Dir
 	switch {

@@ -12,9 +12,10 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// This file has what a peer's version does at an ignored path. scan_ignored.go has the rule.
+// This file applies a peer's version at a path that is ignored or not selected here: the tree changes, and the disk
+// does not. scan_ignored.go explains the rule.
 
-// ignoresIncoming reports whether the path of a peer's version is ignored or left out here.
+// ignoresIncoming reports whether in must leave the disk alone, because its path is ignored or not selected here.
 func (ap *applier) ignoresIncoming(in *incoming) bool {
 	if in.theirs.Live() {
 		return ap.leavesOut(in) || ap.rules.Ignored(in.path, in.theirs.IsDir()) && !ap.mayBeTracked(in)
@@ -25,8 +26,9 @@ func (ap *applier) ignoresIncoming(in *incoming) bool {
 	return ap.catalog.IgnoresKnown(in.path) && !ap.ignoredByItsDeletion(in.path)
 }
 
-// mayBeTracked reports whether a live version is applied although a .gitignore matches it. Its author did not ignore
-// it, and no index here can say that git does not track it. It replaces nothing but the synced version.
+// mayBeTracked reports whether a live version is written to disk although a .gitignore matches it. Its author did not
+// ignore it, so git probably tracks it, and this node has no git index that could say otherwise. The path must be free,
+// or have the unchanged synced version.
 func (ap *applier) mayBeTracked(in *incoming) bool {
 	mine := ap.tree.Get(in.path)
 	if in.own && !ap.catalog.IsWithheld(in.path) || mine != nil && reconcile.Concurrent(mine, in.theirs) || !ap.rules.Unindexed(in.path, in.theirs.IsDir()) {
@@ -40,15 +42,16 @@ func (ap *applier) mayBeTracked(in *incoming) bool {
 	return have.Kind == in.theirs.Kind && folder.SameDisk(have, info)
 }
 
-// ignoredByItsDeletion reports whether an unchanged path has only become ignored along with a peer's deletion of it, or
-// may have been tracked until then.
+// ignoredByItsDeletion reports whether a peer's deletion is applied to path although a .gitignore matches it. git rm
+// also removes a tracked file from git's index, which can make the file ignored here just before its deletion arrives.
+// The file must be unchanged, and a directory must contain only synced names.
 func (ap *applier) ignoredByItsDeletion(path string) bool {
 	have := ap.catalog.ReplaceableDisk(path)
 	isDir := have.Kind == merkle.Dir
 	if have.Kind == 0 || !ap.rules.Untracked(path, isDir) && !ap.rules.Unindexed(path, isDir) {
 		return false
 	}
-	if isDir { // it stays, without a report, for the ignored files in it
+	if isDir { // a directory with ignored files in it stays, and that is not reported
 		entries, _ := ap.root.ReadDir(path)
 		return !slices.ContainsFunc(entries, func(e safefs.Entry) bool { return !ap.isLive(merkle.Join(path, e.Name)) })
 	}
@@ -91,8 +94,9 @@ func (ap *applier) applyIgnored(in *incoming, plan reconcile.Plan) {
 	}
 }
 
-// applyWithheld is applyIgnored for a version whose content no peer serves. If it conflicts with a file here, it is
-// dropped: the node that withholds it takes this one's version instead, and keeps its own file.
+// applyWithheld applies a version whose content no peer will send, in the tree only. If the version conflicts with a
+// file on this disk, it is dropped. The node that withholds it then takes this node's version into its tree, and keeps
+// its own file.
 func (ap *applier) applyWithheld(in *incoming, plan reconcile.Plan) {
 	if plan.Copy != nil && ap.catalog.CurrentDisk(in.path).Kind != 0 {
 		return
@@ -109,8 +113,8 @@ func (ap *applier) applyWithheld(in *incoming, plan reconcile.Plan) {
 	}
 }
 
-// needsRuleFile reports whether in deletes a rule file only because a file or link replaces a directory above it, which
-// has to stay for what the rules ignore.
+// needsRuleFile reports whether in deletes a rule file that is still needed. That is so if a file or link is to replace
+// a directory above it, but the directory has to stay because of files that the rule file ignores.
 func (ap *applier) needsRuleFile(in *incoming) bool {
 	if in.theirs.Live() || !catalog.IsRuleFile(in.path) {
 		return false

@@ -12,10 +12,13 @@ import (
 	"resonate/pkg/appfiles"
 )
 
-// This file connects package inuse to the incoming versions. On Windows, a program or a virus scanner can also keep
-// others from reading a file. Such a file is reported and tried again. It never counts as deleted.
+// A version must not replace a file while a program writes to it, because the writes would go to the old file. Package
+// inuse detects open files, and this file makes the incoming versions (apply.go) wait for them.
+//
+// On Windows, a program or a virus scanner can also keep others from reading a file. The file is then reported and
+// retried, and never counts as deleted.
 
-// An inUseHost is the applier as package inuse needs it.
+// An inUseHost gives package inuse access to the applier.
 type inUseHost struct{ ap *applier }
 
 func (h inUseHost) IsOpen(file string) bool { return h.ap.mountView.probe().IsOpen(file) }
@@ -25,7 +28,7 @@ func (h inUseHost) Awaits(path string, version merkle.Vector) bool {
 	return h.ap.at(path).is(inbound) || e == nil || !e.Version.Vector.Covers(version)
 }
 
-// checkUnused returns an error if putting e at path would take a file from a program.
+// checkUnused returns an error if a program has the file at path open, so that e has to wait.
 func (ap *applier) checkUnused(path string, e *merkle.Entry, probe inuse.Probe) error {
 	if renamed := !e.Live() && ap.mountView.arrivedAs(path, e) != ""; renamed || reconcile.EditsInPlace(ap.tree.Get(path), e) {
 		return probe.CheckEdit(path)
@@ -33,7 +36,7 @@ func (ap *applier) checkUnused(path string, e *merkle.Entry, probe inuse.Probe) 
 	return probe.Check(path)
 }
 
-// checkPut is checkUnused for a put.
+// checkPut returns an error if the put would displace an open file, or create a journal beside an open database.
 func (ap *applier) checkPut(put *placer.Put) error {
 	does := put.Action()
 	switch displaces := does == placer.Swap || does == placer.Remove; {
@@ -50,7 +53,7 @@ func (ap *applier) checkPut(put *placer.Put) error {
 	return nil
 }
 
-// openFileObstacle returns the obstacle of a step that concerns a file which a program has open, here or at a peer.
+// openFileObstacle returns the result of checkOpenFiles as an obstacle, which is zero if the step s can go ahead.
 func (ap *applier) openFileObstacle(in *incoming, s reconcile.Step) obstacle {
 	err := ap.checkOpenFiles(in, s)
 	if o, ok := errors.AsType[obstacle](err); ok || err == nil {
@@ -59,15 +62,16 @@ func (ap *applier) openFileObstacle(in *incoming, s reconcile.Step) obstacle {
 	return obstacle{why: reconcile.ForWriter, cause: inuse.ReasonOf(err, in.path)}
 }
 
-// checkOpenFiles returns why a version has to wait before its put is prepared. A program that keeps writing would
-// otherwise cause a download or a conflict copy for each version.
+// checkOpenFiles returns an error if the step s has to wait for a file that is open here or on the sender. This check
+// comes long before checkPut, because a program that keeps writing would otherwise cause a download or a conflict copy
+// for each version.
 func (ap *applier) checkOpenFiles(in *incoming, s reconcile.Step) error {
 	switch s.Do {
 	case reconcile.DoFetch, reconcile.DoAskAuthors, reconcile.DoLockForMerge, reconcile.DoAwaitBatch, reconcile.DoPut:
 	default:
 		return nil
 	}
-	if s.Do == reconcile.DoFetch && ap.waiting.Has(in.path, in.theirs) { // the store keeps the only copy that is needed
+	if s.Do == reconcile.DoFetch && ap.waiting.Has(in.path, in.theirs) { // the content is already stored for after the close
 		if err := ap.checkUnused(in.path, in.theirs, ap.mountView.probe()); err != nil {
 			return err
 		}
@@ -75,7 +79,7 @@ func (ap *applier) checkOpenFiles(in *incoming, s reconcile.Step) error {
 	why, reported := ap.waits.Reported(in.path)
 	fetchesPlainly := s.Do == reconcile.DoFetch && s.Plan == reconcile.Plan{Entry: in.theirs} && !in.own
 	switch database := ap.backlog.databaseOf(in.path); {
-	case fetchesPlainly && reported && why.Peer == "": // it is stored, and passed on
+	case fetchesPlainly && reported && why.Peer == "": // it is downloaded, so that other peers can get it
 	case database != "":
 		return ap.checkJournal(in, database, s)
 	case s.Plan.Copy != nil, s.Do == reconcile.DoLockForMerge:
@@ -91,7 +95,8 @@ func (ap *applier) checkOpenFiles(in *incoming, s reconcile.Step) error {
 	return nil
 }
 
-// waitWhileInUse delays a version, however long.
+// waitWhileInUse schedules the retry of a version that waits for an open file. The wait has no time limit. So once the
+// status shows it, the version leaves its batch, and its earlier announcements are acknowledged.
 func (ap *applier) waitWhileInUse(in *incoming, why inuse.Reason, now time.Time) {
 	hinders := reconcile.ForRetry
 	switch {
@@ -114,7 +119,8 @@ func (ap *applier) waitWhileInUse(in *incoming, why inuse.Reason, now time.Time)
 	}
 }
 
-// acknowledgeEarlier answers all but the last announcement of each peer, so that they do not fill its window.
+// acknowledgeEarlier acknowledges all but each peer's last announcement of in. A peer sends only a limited number of
+// unacknowledged announcements, and a long wait must not use those up.
 func (in *incoming) acknowledgeEarlier() {
 	last := make(map[*peer]uint64)
 	for _, a := range in.acks {
@@ -129,8 +135,9 @@ func (in *incoming) acknowledgeEarlier() {
 	})
 }
 
-// staysInUse is isWaiting for path and the other files of its database. A lock does not wait for these. It must bring
-// their versions if they have just been closed, so those are retried at once.
+// staysInUse reports whether a version of path, or of another file of its database, waits for an open file. A lock
+// request does not wait for such versions. If a file has just been closed, though, the lock must bring its version, so
+// staysInUse ends that wait and retries the version at once.
 func (ap *applier) staysInUse(path string) bool {
 	if ap.waits.Len() == 0 {
 		return false
@@ -146,7 +153,8 @@ func (ap *applier) staysInUse(path string) bool {
 	return slices.ContainsFunc(files, ap.isWaiting)
 }
 
-// returnWritten makes conflict copies of the displaced files that programs have written to in the history.
+// returnWritten finds the replaced files that a program has kept open and written to, although they are in the history
+// by now. It moves them back into the folder as conflict copies.
 func (ap *applier) returnWritten(now time.Time) {
 	written, next := ap.displaced.Written(now)
 	for _, k := range written {

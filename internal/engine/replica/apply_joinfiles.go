@@ -14,12 +14,18 @@ import (
 	"resonate/pkg/appfiles"
 )
 
-// A joining node may have files that no version of the folder replaces, and that would still change what the folder's
-// files mean: the contents of a directory where the folder has a file, a journal beside its database, or a loose ref
-// that hides its packed one. They are renamed to conflict copies before the folder's version is put in place. The scan
-// finds that like a user's rename, also after a crash.
+// A node that joins a folder (replica_join.go) may have local files that no version of the folder replaces, but that
+// would change the meaning of the folder's files:
+//
+//   - the contents of a directory, where the folder has a file of that name;
+//   - a journal beside a database, which SQLite would apply to the folder's database;
+//   - a loose git ref, which hides the folder's packed ref.
+//
+// This file renames them to conflict copies before the folder's version is put in place. The scanner finds that like a
+// user's rename, also after a crash.
 
-// setAsideJoinFiles returns an obstacle until such files are out of the way of a step, on the disk and in the tree.
+// setAsideJoinFiles renames the local files that are in the way of the step s. It returns an obstacle until the renames
+// are both on disk and in the tree.
 func (ap *applier) setAsideJoinFiles(in *incoming, s reconcile.Step) error {
 	if s.Do != reconcile.DoPut || in.own || !in.theirs.Live() || !ap.newcomer.Contested(in.path) {
 		return nil
@@ -60,12 +66,13 @@ func (ap *applier) setAsideJoinFiles(in *incoming, s reconcile.Step) error {
 	return retrySoon(in)
 }
 
+// retrySoon pauses in for quietTime, and returns the obstacle of that pause.
 func retrySoon(in *incoming) error {
 	in.pause(reconcile.ForRetry, time.Now().Add(quietTime))
 	return obstacle{why: reconcile.ForRetry}
 }
 
-// renameJoinFiles renames the paths that are keys of copies, unless that is done.
+// renameJoinFiles renames each key of copies to its value. It skips the paths that have left the disk already.
 func (ap *applier) renameJoinFiles(in *incoming, plan reconcile.Plan, copies map[string]string) error {
 	for _, path := range slices.Sorted(maps.Keys(copies)) {
 		if ap.folder.DiskAt(path).Kind != ap.tree.Kind(path) {
@@ -73,7 +80,7 @@ func (ap *applier) renameJoinFiles(in *incoming, plan reconcile.Plan, copies map
 			continue
 		}
 		if slices.Contains(appfiles.Journals(in.path), path) {
-			if err := ap.keepDatabaseOf(path, in.path, plan); err != nil {
+			if err := ap.preserveDatabase(path, in.path, plan); err != nil {
 				return err
 			}
 		}
@@ -87,8 +94,9 @@ func (ap *applier) renameJoinFiles(in *incoming, plan reconcile.Plan, copies map
 	return nil
 }
 
-// keepDatabaseOf checks that no program uses a journal, and copies its database unless the plan does.
-func (ap *applier) keepDatabaseOf(journal, database string, plan reconcile.Plan) error {
+// preserveDatabase prepares the rename of a journal to a conflict copy, which is useless without its database. It
+// checks that neither file is open, and copies the database unless plan makes that copy anyway.
+func (ap *applier) preserveDatabase(journal, database string, plan reconcile.Plan) error {
 	probe := ap.mountView.probe()
 	if err := cmp.Or(probe.Check(database), probe.Check(journal)); err != nil || plan.Copy != nil {
 		return err

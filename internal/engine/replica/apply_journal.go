@@ -15,15 +15,21 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// SQLite applies the journal or write-ahead log beside a database to whatever file has that name. One that was written
-// for another version would undo commits. So when a peer's version replaces a database, the journals that the peer does
-// not know have to follow the old content: to its conflict copy, or to the history.
+// SQLite applies a journal or write-ahead log to whatever database file is beside it. A journal that was written for
+// another version of the database would undo commits or corrupt it. But the files are synced as separate paths, so this
+// file keeps them together:
+//
+//   - When a peer's version replaces a database, the journals that the peer has not seen follow the old content,
+//     to its conflict copy or to the history (moveJournals, dismissJournals).
+//   - A peer's journal waits while its sender has another version of the database (checkJournal).
+//   - A journal that loses a conflict gets a copy of its database (withDatabaseCopy).
 
-// journalLag is how much later than its database a journal may have been written. A later one is the winner's, unless
-// it was written before the winner arrived.
+// journalLag is how much newer than a conflict copy a journal may be, and still belong to that copy. A newer journal
+// belongs to the winning database, unless it was written before the winner arrived.
 const journalLag = time.Minute
 
-// moveJournalsAlong is called with each path that is new in the tree. A rename is found and published like a user's.
+// moveJournalsAlong is called with each path that is new in the tree. If e is a conflict copy of this node's version of
+// a database, it moves the journals of that version to the copy. The scanner then finds those renames like a user's.
 func (ap *applier) moveJournalsAlong(path string, e *merkle.Entry) {
 	c, isCopy := reconcile.ParseCopy(path)
 	if !isCopy || e.Kind != merkle.File || c.Node != ap.self.Short() {
@@ -41,7 +47,8 @@ func (ap *applier) moveJournalsAlong(path string, e *merkle.Entry) {
 	})
 }
 
-// moveJournals renames the chosen journals of a database to those of its conflict copy, unless a program uses them.
+// moveJournals renames the journals of database that chosen selects, so that they belong to the conflict copy at
+// copyPath. It stops at a journal that a program has open.
 func (ap *applier) moveJournals(database, copyPath string, chosen func(journal string, info safefs.Info) bool) {
 	for _, journal := range appfiles.Journals(database) {
 		info, err := ap.root.Lstat(journal)
@@ -58,17 +65,18 @@ func (ap *applier) moveJournals(database, copyPath string, chosen func(journal s
 	}
 }
 
-// isOwnJournal reports whether a journal was last written on this machine, and is to be sent from here.
+// isOwnJournal reports whether a journal was last written on this machine, and this node both sends and receives.
 func (ap *applier) isOwnJournal(journal string, info safefs.Info) bool {
 	synced := ap.tree.Get(journal)
 	received := synced.Live() && synced.Version.Author != ap.self && (synced.MTime == info.MTime || ap.catalog.CurrentDisk(journal).MTime == info.MTime)
 	return info.Kind == safefs.File && !received && ap.o.Mode == Both
 }
 
-// inOpenDatabase reports whether path belongs to a database that a program has open in the plain folder.
+// inOpenDatabase reports whether path is an SQLite database or its journal, and a program has the database open outside
+// the mount.
 func (ap *applier) inOpenDatabase(path string) bool {
 	database, probe := appfiles.Named(path).Root, ap.mountView.probe()
-	info, err := ap.root.Lstat(database) // a header is read last: the rename of another file must not read it
+	info, err := ap.root.Lstat(database) // the size comes first, so that other files are not opened to read a header
 	probe.NoDatabase = database == path && !appfiles.IsDatabaseSize(info.Size)
 	if err != nil || probe.CheckEdit(path) == nil {
 		return false
@@ -77,9 +85,11 @@ func (ap *applier) inOpenDatabase(path string) bool {
 	return u.Kind == appfiles.SQLite
 }
 
-// dropSharedMemory is called when a peer's version e has replaced before. Either may be nil. The shared memory
-// of a database goes with that. It also goes if a program in the mount still maps it, which has lost its lock: the next
-// program would trust its index of the old log.
+// dropSharedMemory removes the -shm file of a database after a peer's version e has replaced before at path, which is
+// the database or its log. Either entry may be nil.
+//
+// The file is removed if the database was deleted. It is also removed if a program in the mount still maps it after
+// losing its lock, because the next program would trust the file's index of the old log.
 func (ap *applier) dropSharedMemory(path string, before, e *merkle.Entry) {
 	database, isLog := appfiles.DatabaseOfLog(path)
 	if !isLog {
@@ -102,8 +112,8 @@ func (ap *applier) dropSharedMemory(path string, before, e *merkle.Entry) {
 	ap.placer.Direct.RemoveSharedMemory(database)
 }
 
-// changesCommits reports whether two versions of a journal, which may be nil, can differ in what they do to a database.
-// An empty one, as a reader leaves it, is the same as none.
+// changesCommits reports whether two versions of a journal, which may be nil, can have different effects on a database.
+// An empty journal, as a reader leaves it, is the same as none.
 func changesCommits(before, e *merkle.Entry) bool {
 	if before.Live() && e.Live() {
 		return !merkle.SameContent(before, e)
@@ -111,7 +121,8 @@ func changesCommits(before, e *merkle.Entry) bool {
 	return before.Live() && before.Size > 0 || e.Live() && e.Size > 0
 }
 
-// checkJournal returns why a version of a database's journal has to wait.
+// checkJournal returns an error if in, a version of a journal of database, has to wait: for a program that has it open,
+// for its sender to get this node's database, or for the database's own incoming version.
 func (ap *applier) checkJournal(in *incoming, database string, s reconcile.Step) error {
 	mine := ap.tree.Get(in.path)
 	if !mine.Live() && !in.theirs.Live() {
@@ -139,8 +150,9 @@ func (ap *applier) checkJournal(in *incoming, database string, s reconcile.Step)
 	return nil
 }
 
-// senderWithOther returns the sender of a journal if it lacks a change of the database that this node has, or nil. That
-// lasts as long as a program has the database open there.
+// senderWithOther returns the sender of the journal in if that peer lacks a change of the database that this node has,
+// and otherwise nil. The journal then does not fit the database here. This can last as long as a program has the
+// database open on the sender.
 func (ap *applier) senderWithOther(in *incoming, database string) *peer {
 	p, db := in.announcer(), ap.tree.Get(database)
 	if p == nil || !in.theirs.Live() || ap.o.Mode != Both || ap.at(database).is(onHold) || ap.ignores(database, false) {
@@ -167,8 +179,9 @@ func (ap *applier) senderWithOther(in *incoming, database string) *peer {
 	return p
 }
 
-// mayPredate reports whether a journal may be older than this node's version of its database, which its author
-// is not known to have. A peer that passes the journal on may have got the database afterwards. A move changes no page.
+// mayPredate reports whether the journal in may have been written before its author got this node's version of the
+// database at path. It is not enough that the sender has that version, because a peer that relays the journal may have
+// got the database afterwards. Renames of the database do not count, since they change no page.
 func (ap *applier) mayPredate(in *incoming, path string) bool {
 	v, database := in.theirs.Version, ap.notes.Notes.BeforeMoves(path, ap.tree.Get(path).Version)
 	if database.Origin().Node != ap.self {
@@ -183,11 +196,11 @@ func (ap *applier) mayPredate(in *incoming, path string) bool {
 	return !authorHas && !lockedAfter && !ap.members[author].Covers(database.Vector)
 }
 
-// hasUnseenJournal reports whether the database that in replaces has a journal with commits that the peer lacks. Such a
-// journal remains if a program ends without closing the database.
+// hasUnseenJournal reports whether the database that in replaces has a local journal with commits that the sender has
+// not seen. A program leaves such a journal if it exits without closing the database.
 func (ap *applier) hasUnseenJournal(in *incoming) bool {
 	waited := in.metWriter && in.failed()
-	announced := waited || in.order.Proven() // all versions that the peer has of the journals
+	announced := waited || in.order.Proven() // the peer has announced all its versions of the journals
 	_, role := appfiles.Of(in.path, appfiles.ByName)
 	if !announced || role == appfiles.Journal || in.own || ap.at(in.path).is(onHold) || ap.mountLocks.Yields(in.path) {
 		return false
@@ -212,8 +225,9 @@ func (ap *applier) hasUnseenJournal(in *incoming) bool {
 	})
 }
 
-// wasMadeWithoutLog reports whether a third machine has changed a database without this node's log, which would stay
-// beside it. That the sender has the log proves nothing then, but a version claims the logs that it was made with.
+// wasMadeWithoutLog reports whether in is a relayed version of a database whose author had not seen log, this node's
+// write-ahead log, which would stay beside it. That the relaying peer has the log proves nothing. So this checks the
+// version's vector, which includes the logs that its author had.
 func (ap *applier) wasMadeWithoutLog(in *incoming, log *merkle.Entry) bool {
 	v, written := in.theirs.Version, log.Version.Origin()
 	isRelayed := func(queued *incoming) bool {
@@ -225,11 +239,12 @@ func (ap *applier) wasMadeWithoutLog(in *incoming, log *merkle.Entry) bool {
 	if fromAuthor || !stays || !in.theirs.Live() || v.Vector.Of(written.Node) >= written.Stamp {
 		return false
 	}
-	return ap.backlog.lastHeardOf(reconcile.ConflictPath(in.path, mine)) == nil // else the log follows that copy
+	return ap.backlog.lastHeardOf(reconcile.ConflictPath(in.path, mine)) == nil // if the copy exists, the log moves to it
 }
 
-// withDatabaseCopy completes a plan, so that a journal which loses a conflict keeps the database that it was written
-// for, although that has no conflict itself.
+// withDatabaseCopy extends plan so that no journal is separated from its database. A journal that loses a conflict gets
+// a copy of the database beside its own copy. A database that is replaced while it has an unseen journal becomes a
+// conflict copy, even if it has no conflict itself.
 func (ap *applier) withDatabaseCopy(in *incoming, plan reconcile.Plan) (reconcile.Plan, error) {
 	if plan.Copy != nil && plan.Copy.Size > 0 && ap.o.Mode == Both {
 		if u, role := appfiles.Of(in.path, ap.IsDatabase); role == appfiles.Journal {
@@ -268,7 +283,7 @@ func (ap *applier) copyDatabase(database, copyPath string) error {
 	return nil
 }
 
-// dismissJournals moves the held journals of a file to the history, before p gives that file another content.
+// dismissJournals moves the held journals of a database to the history, before p gives the database another content.
 func (ap *applier) dismissJournals(p *placer.Prepared) error {
 	replaces := p.Does == placer.Create || p.Does == placer.Swap && (!p.HasOld || p.Old != p.Entry.Content)
 	if !replaces || ap.paths.count(onHold) == 0 && ap.backups.Mismatch.Kind == 0 {
@@ -288,7 +303,8 @@ func (ap *applier) dismissJournals(p *placer.Prepared) error {
 	return nil
 }
 
-// dismissJournal moves a held file to the history, unless it has the synced content. The synced version comes later.
+// dismissJournal moves the held journal at path to the history, unless it has the synced content. If the journal has a
+// synced version, that is fetched afterwards.
 func (ap *applier) dismissJournal(path string) error {
 	h, synced := ap.at(path).held, ap.tree.Get(path).Live()
 	if h.ofCopy() && h.attrs == nil && synced {

@@ -14,11 +14,14 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// This file applies hard links: see package hardlinks.
+// This file applies versions that are hard links. Entries with the same link ID are names of one file (see package
+// hardlinks). If another name is already on this disk, the version's temporary file is created as a link to it, and
+// nothing is downloaded. apply.go then swaps it in like any other file.
 
-// partsFrom reports whether e makes path a separate file, although it has other names here. Those may be in the
-// history by now. If the inode were kept, the next scan would take them for a user's new link, and publish the file.
-// It is also true if e needs a new inode because the present one is another user's.
+// partsFrom reports whether path needs a new inode for e, even if its content stays the same. That is so if e separates
+// the path from its other hard links. Those may be in the history by now, but with the old inode the next scan would
+// take them for a user's new link, and publish the file. It is also so if the present inode belongs to another user,
+// whose file's metadata this node cannot set.
 func (ap *applier) partsFrom(path string, e *merkle.Entry) bool {
 	if ap.links.PartsFrom(path, e) || metadata.NeedsCopy(ap.folder, path, ap.tree.Get(path), e) {
 		return true
@@ -30,7 +33,8 @@ func (ap *applier) partsFrom(path string, e *merkle.Entry) bool {
 	return err == nil && info.Links > 1
 }
 
-// linkFor makes in.content a hard link to a matching name of the file. It returns an obstacle if one is on its way.
+// linkFor tries to create the temporary file of in as a hard link to another name of the same file, and reports whether
+// it did. It returns an obstacle if such a name is about to arrive, so that the content is downloaded only once.
 func (ap *applier) linkFor(in *incoming, plan reconcile.Plan) (bool, error) {
 	e := plan.Entry
 	if ap.paths.undoes(in) || plan.Copy == in.theirs || e.Link.IsZero() {
@@ -54,8 +58,9 @@ func (ap *applier) linkFor(in *incoming, plan reconcile.Plan) (bool, error) {
 	return false, nil
 }
 
-// linkTo makes the temporary file of in as a link to a file here that matches e. It makes none if the file system
-// refuses links. It returns an obstacle if such a file has an unpublished change.
+// linkTo tries each synced name with the link ID of e as the source of a hard link for in, and reports whether it has
+// made one. It makes none if the file system refuses links. It returns an obstacle if a matching name has an
+// unpublished change.
 func (ap *applier) linkTo(in *incoming, e *merkle.Entry) (bool, error) {
 	for path := range ap.links.Synced[e.Link] {
 		linked, err := ap.linkWith(&in.content, in.path, e, path)
@@ -70,8 +75,8 @@ func (ap *applier) linkTo(in *incoming, e *merkle.Entry) (bool, error) {
 	return false, nil
 }
 
-// linkWith makes link, for e at to, from the file at path if that matches. If links are refused, the error wraps
-// errNoLink.
+// linkWith creates a temporary hard link to the file at path if that file matches e, and stores it in link. to is the
+// path where e belongs. If the file system refuses the link, the error wraps errNoLink.
 func (ap *applier) linkWith(link *placer.Content, to string, e *merkle.Entry, path string) (bool, error) {
 	other, disk := ap.tree.Get(path), ap.catalog.CurrentDisk(path)
 	if path == to || !other.Live() || !hardlinks.SameFile(other, e) || !ap.catalog.IsSource(path) || !ap.metadata.Matches(disk, other) ||
@@ -100,8 +105,8 @@ func (ap *applier) linkWith(link *placer.Content, to string, e *merkle.Entry, pa
 	return true, nil
 }
 
-// linkIsStale reports whether in has a link from an earlier try that is of no use any more. The file was changed
-// through its other names since; or it is to be a conflict copy, which shares its inode with nothing.
+// linkIsStale reports whether the hard link that an earlier attempt made for in must be discarded. Either the file has
+// changed through another name since, or in is now to become a conflict copy, which must have its own inode.
 func (ap *applier) linkIsStale(in *incoming, plan reconcile.Plan) bool {
 	return in.content.IsLink() && (plan.Copy == in.theirs || ap.placer.IsOutdated(&in.content))
 }
@@ -109,7 +114,8 @@ func (ap *applier) linkIsStale(in *incoming, plan reconcile.Plan) bool {
 // errNoLink reports that the file system refuses a link.
 var errNoLink = errors.New("no hard link")
 
-// joins reports whether a path with the right content becomes a hard link to a file here, and if so makes the link.
+// joins is called for a path that already has the content of e. If e makes it a hard link to another file here, joins
+// creates that link as the temporary file of in, and returns true.
 func (ap *applier) joins(in *incoming, e *merkle.Entry) (bool, error) {
 	if hasLinks := e.Kind == merkle.File && !e.Link.IsZero(); !hasLinks || in.content.Ready() || ap.paths.undoes(in) {
 		return false, nil
@@ -117,8 +123,9 @@ func (ap *applier) joins(in *incoming, e *merkle.Entry) (bool, error) {
 	return ap.linkTo(in, e)
 }
 
-// blocksFor returns the blocks of e, which is to become a link to the file at from. A conflict copy may have no list
-// (nil) until it is read again. Then the link has none either.
+// blocksFor returns the block list for e, which is to be put at path as a link to the file at from. It returns false if
+// neither path is known to have that content. The list can be nil, because a conflict copy may have none until it is
+// read again.
 func (ap *applier) blocksFor(path, from string, e *merkle.Entry) (merkle.BlockList, bool) {
 	for _, p := range []string{from, path} {
 		if blocks, err := ap.catalog.BlockList(p); err == nil && blocks.Root() == e.Content {
@@ -129,9 +136,12 @@ func (ap *applier) blocksFor(path, from string, e *merkle.Entry) (merkle.BlockLi
 	return nil, mine.Live() && mine.Content == e.Content && ap.catalog.CurrentDisk(path).Kind == merkle.File
 }
 
-// recordOtherNames records the new metadata of path for the names that share its inode. had is what was at path before.
-// It returns the names whose record differs from had: a program wrote to the file through one of them, and that change
-// is yet to be found. For a moment, names of other files may share the inode: see repairMetadata.
+// recordOtherNames copies the new metadata in the record of path to the records of its other hard links. had describes
+// the file before the metadata were set.
+//
+// It skips and returns the names whose recorded size or mtime differ from had. A program has written to the file
+// through one of them, and the caller must have them scanned. For a moment, names with other link IDs may share the
+// inode: see repairMetadata.
 func (ap *applier) recordOtherNames(path string, had index.Disk) (written []string) {
 	from := ap.catalog.CurrentDisk(path)
 	for _, q := range append(ap.links.Siblings(path), ap.links.OtherLinkIDs(path)...) {
@@ -148,8 +158,9 @@ func (ap *applier) recordOtherNames(path string, had index.Disk) (written []stri
 	return written
 }
 
-// linkedTo notes that a file was put in place as a hard link. That has changed the ctime of all its names.
-func (ap *applier) linkedTo(e *merkle.Entry, disk index.Disk) {
+// recordLinkCtime updates the ctime in the records of the other names of e, after e was put in place as a hard link.
+// Creating a link changes the ctime of the inode, which would otherwise look like a local change.
+func (ap *applier) recordLinkCtime(e *merkle.Entry, disk index.Disk) {
 	for q := range ap.links.Synced[e.Link] {
 		if rec := ap.catalog.Record(q); rec != nil && rec.Kind == merkle.File && rec.Inode == disk.Inode {
 			rec.CTime, rec.Checked = disk.CTime, disk.Checked
@@ -158,8 +169,9 @@ func (ap *applier) linkedTo(e *merkle.Entry, disk index.Disk) {
 	}
 }
 
-// needsOwnInode reports whether a version needs a new file although its content is here: a peer has replaced the file,
-// or the synced metadata are to be set again on a file that has other names, which keep theirs.
+// needsOwnInode reports whether in needs a new file although the path already has its content. That is so in the mount
+// if a peer has replaced the file instead of editing it. It is also so if the synced metadata are set again on a file
+// with other hard links, which must keep theirs.
 func (ap *applier) needsOwnInode(in *incoming) bool {
 	if !in.own {
 		return ap.mountView.replacesInMount(in.path, in.theirs)

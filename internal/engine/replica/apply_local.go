@@ -13,16 +13,19 @@ import (
 	"resonate/pkg/appfiles"
 )
 
-// No peer has seen what a user writes on a receive-only node. So such work becomes a conflict copy when a peer's
-// version needs its place. The copy is held like any new file there.
+// A receive-only node holds its users' changes and never sends them, so it has the only copy of that local work. When a
+// peer's version needs the path (apply.go), this file keeps the work as a conflict copy, and not only in the history.
+// The copy is held like any other new file.
 
-// keepsWork reports whether the held change at path is such work, and nobody has asked to undo it.
+// keepsWork reports whether path has a local edit on a receive-only node, which must be saved as a conflict copy before
+// it is replaced. An edit that is being undone does not count.
 func (ap *applier) keepsWork(path string) bool {
 	h := ap.at(path).held
 	return ap.o.Mode == Receive && h.staysHeld() && !h.copied && reconcile.IsLocalWork(path, ap.tree.Get(path), h.attrs)
 }
 
-// keepLocalWork is called before a put, and changes it so that it displaces no such work to the history.
+// keepLocalWork is called before a put. If the put would displace local work, it sets that work aside, or makes the put
+// keep it as a conflict copy.
 func (ap *applier) keepLocalWork(put *placer.Put) error {
 	if ap.o.Mode != Receive || ap.paths.count(onHold) == 0 || put.InPlace {
 		return nil
@@ -37,12 +40,13 @@ func (ap *applier) keepLocalWork(put *placer.Put) error {
 	if ap.keepsWork(put.Path) && !merkle.SameContent(put.Entry, &merkle.Entry{Attributes: *h.attrs}) {
 		put.CopyPath = reconcile.OwnCopyPath(put.Path, ap.self, ap.catalog.Stamps.Spend())
 	} else if h.staysHeld() && put.Expect.Kind == merkle.File {
-		return ap.asHeld(h) // it may have become such work
+		return ap.verifyHeldUnchanged(h) // it may have become such work
 	}
 	return nil
 }
 
-// keepLocalDir sets a directory with such work aside. A synced one that a peer has deleted just stays.
+// keepLocalDir renames the directory that put removes to a conflict copy, if it contains local work. A synced directory
+// that a peer has merely deleted stays where it is.
 func (ap *applier) keepLocalDir(put *placer.Put) error {
 	dir, covers := put.Path, folder.Below(put.Path)
 	stays := !put.Entry.Live() && (!ap.at(dir).held.local() || ap.tree.Get(dir).IsDir())
@@ -64,7 +68,8 @@ func (ap *applier) keepLocalDir(put *placer.Put) error {
 	return nil
 }
 
-// setAsideLocal renames what a user has put at a path to a conflict copy.
+// setAsideLocal renames the user's file or directory at path to a conflict copy, and reports that. If the path has a
+// synced version, its held change becomes a deletion.
 func (ap *applier) setAsideLocal(path string) error {
 	copyPath, err := ap.setAside(path, nil)
 	if err != nil {
@@ -80,8 +85,8 @@ func (ap *applier) setAsideLocal(path string) error {
 	return nil
 }
 
-// keepLocalDatabase copies a database with its journals if path is one of them, and any has such work. They are of use
-// only together.
+// keepLocalDatabase makes a conflict copy of a whole database with its journals, if path is one of these files and any
+// of them has local work. The files are of use only together.
 func (ap *applier) keepLocalDatabase(path string) error {
 	u, role := appfiles.Of(path, appfiles.ByName)
 	if u.Kind != appfiles.SQLite || role == appfiles.Other {
@@ -109,6 +114,7 @@ func (ap *applier) keepLocalDatabase(path string) error {
 	return nil
 }
 
+// reportLocalCopy writes to the log and the audit that the local work at path was kept as copyPath.
 func (ap *applier) reportLocalCopy(path, copyPath string) {
 	ap.log.Warn("changed both here and on another machine: this node is receive-only, so its version is kept as a copy that is not sent",
 		"path", path, "copy", copyPath)

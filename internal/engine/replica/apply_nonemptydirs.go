@@ -9,11 +9,12 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// A directory is left behind if a peer has deleted it, and it has files that are not synced. scan_nonemptydirs.go
-// notices when those are gone.
+// A directory that a peer has deleted (apply_deleteddirs.go) stays on this disk while it contains files that are not
+// synced, such as ignored or held ones. It then has the flag keptNonEmpty. scan_nonemptydirs.go notices when those
+// files are gone.
 
-// removeLeft removes a directory that is deleted in the tree, if it is empty or holds only its old rule file.
-func (ap *applier) removeLeft(dir string) error {
+// removeDeletedDir removes a directory that is deleted in the tree, if it is empty or holds only its old rule file.
+func (ap *applier) removeDeletedDir(dir string) error {
 	file := merkle.Join(dir, ignore.Name)
 	entries, err := ap.root.ReadDir(dir)
 	if err == nil && len(entries) == 1 && entries[0].Name == ignore.Name && !ap.tree.Get(file).Live() {
@@ -24,7 +25,8 @@ func (ap *applier) removeLeft(dir string) error {
 	return ap.placer.RemoveDir(dir)
 }
 
-// keepNonEmptyDir keeps a directory that a peer has deleted. That is a problem, unless all in it is ignored.
+// keepNonEmptyDir keeps a directory that a peer has deleted. It reports a problem, unless the directory contains only
+// ignored paths and other kept directories.
 func (ap *applier) keepNonEmptyDir(dir string) {
 	ap.paths.mark(dir, keptNonEmpty)
 	entries, err := ap.root.ReadDir(dir)
@@ -40,7 +42,8 @@ func (ap *applier) keepNonEmptyDir(dir string) {
 		"remove it if you no longer need its contents")
 }
 
-// findLeft marks the directories that an earlier run left on disk, and that are not live in the tree.
+// findLeft resumes the pending deletions of an earlier run. It marks the directories that have a record, but no live
+// entry.
 func (ap *applier) findLeft() {
 	for path := range ap.catalog.RecordsWhere(func(rec *catalog.Record) bool { return rec.Kind == merkle.Dir }) {
 		if !ap.tree.Get(path).Live() {

@@ -16,11 +16,13 @@ import (
 	"resonate/pkg/sys/errkind"
 )
 
-// This file is the replica's side of package placer: what it expects at a path, and how it records the result. It
-// serves peers' versions, uploads, merges and repairs alike.
+// A put is the change of one path on disk, which package placer carries out. This file tells the placer what to expect
+// at the path, and records the result: the steps prepare and commit of apply.go. Uploads, merges and repairs use puts
+// too.
 
-// newPut describes the change of a path to e. content may be nil. over is the local change on disk, which e includes,
-// or nil.
+// newPut returns the put that changes path to e. content is the new file, and may be nil. The put expects the recorded
+// file at path, or a held change. If e was merged from a local change, over is that change, and the put expects its
+// file. Otherwise over is nil.
 func (ap *applier) newPut(path string, e *merkle.Entry, content *placer.Content, over *change) placer.Put {
 	mine, held := ap.tree.Get(path), ap.at(path).held
 	put := placer.Put{Path: path, Entry: e, Content: content, Expect: ap.catalog.LastDisk(path)}
@@ -37,7 +39,8 @@ func (ap *applier) newPut(path string, e *merkle.Entry, content *placer.Content,
 	case held != nil:
 		put.Expect = ap.folder.DiskAt(path)
 		if held.Reverting && held.attrs != nil && put.Expect.Kind == merkle.File && held.disk.Kind == merkle.File {
-			// So that an edit since asUndone is detected, also if it has left the size and the times as they were.
+			// The user may edit the file after asUndone has checked it. With the held content's hash, the placer can
+			// detect that even if the size and the times are unchanged.
 			put.Expect, put.Old, put.HasOld = held.disk, held.attrs.Content, true
 		}
 	}
@@ -64,7 +67,7 @@ func (ap *applier) putMetadata(path string, e *merkle.Entry, over *change) error
 	return ap.put(put)
 }
 
-// put carries out a put in this turn, and waits for its flush. What it displaces goes to the history.
+// put prepares, flushes and commits a put without returning to the loop. A displaced file goes to the history.
 func (ap *applier) put(put placer.Put) error {
 	p, ready, err := ap.preparePut(put, ap.flushNow)
 	if !ready {
@@ -73,14 +76,15 @@ func (ap *applier) put(put placer.Put) error {
 	return ap.commitPut(&p, func(d placer.Displaced) { ap.keepDisplaced(d) })
 }
 
-// preparePut logs the intent of a put, and calls flush if it needs one. ready reports whether it may be committed now.
+// preparePut checks that a put can go ahead, logs its intent, and calls flush if it needs one. ready reports whether p
+// may be committed now.
 func (ap *applier) preparePut(put placer.Put, flush flushFunc) (p placer.Prepared, ready bool, err error) {
 	if err := ap.checkPut(&put); err != nil {
 		return placer.Prepared{Put: put}, false, err
 	}
 	switch path := put.Path; put.Action() {
 	case placer.MakeDir, placer.Create:
-		if put.Entry.Kind != merkle.File && ap.at(path).is(inbound) { // a file has got its room for its download
+		if put.Entry.Kind != merkle.File && ap.at(path).is(inbound) { // a file reserves its space before its download
 			if err := ap.reservations.Take(needOf(put.Entry, 0)); err != nil {
 				return placer.Prepared{Put: put}, false, err
 			}
@@ -90,7 +94,7 @@ func (ap *applier) preparePut(put placer.Put, flush flushFunc) (p placer.Prepare
 			put.Away = ap.tempAt(path)
 		}
 	case placer.RemoveDir:
-		if stays, err := ap.emptyDir(path, put.Entry); stays || err != nil {
+		if stays, err := ap.prepareDirRemoval(path, put.Entry); stays || err != nil {
 			return placer.Prepared{Put: put}, err == nil, err
 		}
 	case placer.SetMetadata:
@@ -126,7 +130,8 @@ func (ap *applier) commitPut(p *placer.Prepared, keep func(placer.Displaced)) er
 	return err
 }
 
-// commitSteps commits p. If that has only cleared the path, it replaces p by the second step, and commits that too.
+// commitSteps commits p. A put that changes a directory into a file, or the reverse, takes two steps. After the
+// removal, commitSteps prepares p again for the creation, and commits that too.
 func (ap *applier) commitSteps(p *placer.Prepared, keep func(placer.Displaced)) (err error) {
 	switch p.Does {
 	case placer.Nothing:
@@ -153,7 +158,8 @@ func (ap *applier) commitSteps(p *placer.Prepared, keep func(placer.Displaced)) 
 	return ap.commitSteps(p, keep)
 }
 
-// recordUntouched records a deletion that removes nothing.
+// recordUntouched records a deletion that changes nothing on disk: the path is already gone, or is a directory that has
+// to stay for now.
 func (ap *applier) recordUntouched(p *placer.Prepared) {
 	path := p.Path
 	if p.Expect.Kind == merkle.Dir {
@@ -187,7 +193,7 @@ func (ap *applier) commitFile(p *placer.Prepared, keep func(placer.Displaced)) e
 	}
 	ap.ownWrites.Renamed(path, res.Info.CTime)
 	if p.Does == placer.Swap {
-		ap.scanner.scanNamesLeft(path)
+		ap.scanner.scanRemainingLinks(path)
 	}
 	res.Disk.ReadAt = lookedAfter(before)
 	ap.recordPlaced(&res.Disk, res.Info)
@@ -199,7 +205,7 @@ func (ap *applier) commitFile(p *placer.Prepared, keep func(placer.Displaced)) e
 		ap.rereadForPatch(path, res.Disk)
 	}
 	if res.Linked {
-		ap.linkedTo(p.Entry, res.Disk)
+		ap.recordLinkCtime(p.Entry, res.Disk)
 	}
 	if res.Displaced.Spare = spare; p.Does == placer.Swap {
 		keep(res.Displaced)
@@ -215,7 +221,7 @@ func (ap *applier) commitRemoval(p *placer.Prepared, keep func(placer.Displaced)
 		return ap.putFailed(p.Path, res, err)
 	}
 	ap.noteRemoved(p.Path, p.Entry)
-	ap.scanner.scanNamesLeft(p.Path)
+	ap.scanner.scanRemainingLinks(p.Path)
 	ap.dropDisk(p.Path)
 	keep(res.Displaced)
 	return nil
@@ -226,7 +232,7 @@ func (ap *applier) commitMetadata(p *placer.Prepared) error {
 	path := p.Path
 	res, err := p.Commit()
 	if err != nil {
-		ap.recordHalfway(path, p.Expect, res.Disk)
+		ap.recordPartialMetadata(path, p.Expect, res.Disk)
 		return ap.putFailed(path, res, err)
 	}
 	if p.Entry.IsDir() {
@@ -247,8 +253,9 @@ func (ap *applier) commitMetadata(p *placer.Prepared) error {
 	return nil
 }
 
-// recordHalfway records the mode and attributes that a failed put has changed, so that they do not look like a user's.
-func (ap *applier) recordHalfway(path string, had, left index.Disk) {
+// recordPartialMetadata records the mode and attributes that a failed put has already changed, so that they do not look
+// like a user's change. had and left describe the file before and after the attempt.
+func (ap *applier) recordPartialMetadata(path string, had, left index.Disk) {
 	rec := ap.catalog.Record(path)
 	if rec == nil || rec.Kind != left.Kind || rec.Inode != left.Inode {
 		return
@@ -262,7 +269,8 @@ func (ap *applier) recordHalfway(path string, had, left index.Disk) {
 	ap.markChanged(path)
 }
 
-// putFailed scans what a user has changed while the placer worked at path, and returns the error for the caller.
+// putFailed schedules scans of the paths that a user has changed while the placer worked at path. It returns the error
+// that the caller should pass on.
 func (ap *applier) putFailed(path string, res placer.Result, err error) error {
 	if errors.Is(err, placer.ErrOccupied) {
 		return ap.mismatchError(path)
@@ -279,15 +287,18 @@ func (ap *applier) putFailed(path string, res placer.Result, err error) error {
 	return err
 }
 
-// keepDisplaced makes a displaced file its conflict copy, and returns the stat of that, or moves it to the history.
+// keepDisplaced moves a displaced file to its conflict copy if d names one, and otherwise to the history. If it has
+// made a copy, it returns the copy's stat and true.
 func (ap *applier) keepDisplaced(d placer.Displaced) (info safefs.Info, copied bool) {
 	ap.readOnly.UndoAt(d.Temp)
 	ap.history.Interrupted(d.Path)
 	return ap.placer.Keep(d)
 }
 
-// keepSuperseded moves a file that the version by replaces to the history. If it is the synced version and by has seen
-// that, a lazy node keeps it only as part of its cache, and it may be thinned.
+// keepSuperseded moves the file d, which the peer's version by has displaced, to the history.
+//
+// If d is the synced version and by has seen it, no content is at risk, and the history may drop it early. A lazy node
+// then counts it as part of its cache. If by is a file too, or only deletes a journal, the history may thin d out.
 func (ap *applier) keepSuperseded(d placer.Displaced, by *merkle.Entry) {
 	mine := ap.tree.Get(d.Path)
 	seen := ap.at(d.Path).held == nil && mine.Live() && by.Version.Vector.Covers(mine.Version.Vector)
@@ -314,8 +325,8 @@ func (ap *applier) repairsDamage(path string, e *merkle.Entry) bool {
 	return h != nil && h.Reason == index.HeldDamaged && merkle.SameEntry(ap.tree.Get(path), e)
 }
 
-// keepUsersMetadata copies the mode and attributes that a user set on the damaged file at temp to the repaired one. The
-// resulting event publishes them like any change.
+// keepUsersMetadata copies the mode and attributes that a user has set on the damaged file, now at temp, to the
+// repaired file at path. The resulting event publishes them like any change.
 func (ap *applier) keepUsersMetadata(temp, path string) {
 	recorded, damaged := ap.catalog.CurrentDisk(path), ap.folder.DiskAt(temp)
 	if recorded.Kind != merkle.File || damaged.Kind != merkle.File || damaged.MTime != recorded.MTime ||

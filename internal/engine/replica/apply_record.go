@@ -14,33 +14,37 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// This file records a file that the node itself has put in place or renamed, so that its event finds no change. A file
-// whose times may hide a write is read again: see package fsclock.
+// This file records a file that the node itself has put in place or renamed (apply.go), so that the resulting event
+// finds no change. The race is that a program can write to the file just afterwards, in the same tick of the file
+// system's clock, and leave its times unchanged. A file whose times may hide a write is therefore read again: see
+// package fsclock.
 
-// noteOwnWrite makes the watcher skip the events of a file that the node puts in place. On a coarse clock it does not
-// for a file dated in this tick: a user's write would look the same.
+// noteOwnWrite makes the watcher skip the events of the file d, which the node is about to put at path. It does not on
+// a coarse clock if the file's mtime is in the current tick, because a user's write would then look the same.
 func (ap *applier) noteOwnWrite(path string, d index.Disk) {
 	if ap.tick.IsCoarse() {
-		d.CTime = 0 // it proves nothing
+		d.CTime = 0 // a coarse ctime cannot tell this write from a user's
 	}
 	if now := time.Now().UnixNano(); !ap.tick.IsCoarse() || !ap.tick.Within(now, d.MTime) {
 		ap.ownWrites.Add(path, d, ap.tick.Within(now, d.CTime))
 	}
 }
 
-// lookedAfter returns when the attributes count as read, for a file that was put in place since then. If the put was
-// quick, that is in the clock tick of the file's ctime. A user may have changed them since.
+// lookedAfter returns the time at which a file's attributes count as read, for a put that began at then. It is at most
+// half of changecheck.Racy later, because a user may have changed the attributes while a slow put was still running.
 func lookedAfter(then time.Time) int64 {
 	return min(time.Now().UnixNano(), then.Add(changecheck.Racy/2).UnixNano())
 }
 
-// recordPlaced updates disk, the record of a temporary file, from info, its stat after it was put in place. A program
-// may have written to it before that stat and reset its mtime, so the record makes the write's event cause a read. A
-// large file is exempt: no program does that so quickly, and a needless read is slow.
+// recordPlaced updates disk, the record of a temporary file, from info, its stat after it was put in place.
+//
+// A program may have written to the file before that stat, and reset its mtime. So the record is marked, and the event
+// of such a write causes a read. A large file on a fine clock is exempt: no program rewrites it so quickly, and a
+// needless read is slow.
 func (ap *applier) recordPlaced(disk *index.Disk, info safefs.Info) {
 	*disk = ap.folder.AfterMove(*disk, info)
 	if folder.ChangedSince(*disk, info) {
-		*disk = catalog.WithRereadReason(*disk, catalog.Written) // the event is on its way
+		*disk = catalog.WithRereadReason(*disk, catalog.Written) // a program has written to it, and the event will follow
 		return
 	}
 	disk.CTime = info.CTime
@@ -51,8 +55,8 @@ func (ap *applier) recordPlaced(disk *index.Disk, info safefs.Info) {
 	}
 }
 
-// rereadForPatch schedules a read of a file that has replaced another, if only the reread mark of recordPlaced would
-// keep its next version from being a patch.
+// rereadForPatch schedules a read of a file that has just replaced another, if it is large enough to be patched. The
+// read clears the mark of recordPlaced, which would keep the file's next version from being a patch.
 func (ap *applier) rereadForPatch(path string, d index.Disk) {
 	if d.Size >= historydir.MinDeltaSize && d.Size < longFile && !ap.tick.IsCoarse() && !ap.o.Lazy {
 		ap.reread.AfterTick(path, time.Now().Add(time.Duration(ap.tick)))
@@ -60,16 +64,17 @@ func (ap *applier) rereadForPatch(path string, d index.Disk) {
 	}
 }
 
-// rereadStaged schedules a read of a file that has just come with its directory, if it is dated in this tick. Until
-// the directory is watched, a write raises no event, and would leave the times as they are.
+// rereadStaged schedules a read of a file that has just arrived with its new directory, if its mtime is in the current
+// tick. Until the directory is watched, a write raises no event, and within that tick it would not change the times.
 func (ap *applier) rereadStaged(path string, now time.Time) {
 	if d := ap.catalog.CurrentDisk(path); d.Kind == merkle.File && ap.tick.Within(now.UnixNano(), d.MTime) {
 		ap.reread.AfterTick(path, now.Add(time.Duration(ap.tick)))
 	}
 }
 
-// noteOwnCtime notes that this node has renamed a file to path, or changed its mode. had is the stat from before: only
-// the ctime differs, and on some disks the ID.
+// noteOwnCtime updates the ctime in the record of path, after this node has renamed the file or changed its mode. had
+// is the stat from before. If the file has also changed in another way, the ctime is not recorded, so a scan finds
+// that.
 func (ap *applier) noteOwnCtime(path string, had safefs.Info) {
 	ap.noteNewID(path)
 	rec := ap.catalog.Record(path)
@@ -83,7 +88,8 @@ func (ap *applier) noteOwnCtime(path string, had safefs.Info) {
 	}
 }
 
-// noteNewID records the ID that a file or directory has got when this node moved it to path.
+// noteNewID records the new inode number of a file or directory that this node has moved to path. Only file systems
+// such as FAT, which derive the number from the position, need that.
 func (ap *applier) noteNewID(path string) {
 	rec := ap.catalog.Record(path)
 	if rec == nil || !ap.folder.Volume.Positional {
@@ -95,7 +101,8 @@ func (ap *applier) noteNewID(path string) {
 	}
 }
 
-// spareBlocks returns the blocks of a large file that is about to go to the history, if its record vouches for them.
+// spareBlocks returns the block list of the large file that p is about to move to the history, where it can be the
+// spare for a later patch. It returns nil unless the file certainly has the recorded content.
 func (ap *applier) spareBlocks(p *placer.Put) merkle.BlockList {
 	path := p.Path
 	if p.Expect.Size < historydir.MinDeltaSize || p.CopyPath != "" || ap.at(path).is(unpublished) || ap.uncertain() {

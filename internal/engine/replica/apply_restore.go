@@ -8,8 +8,8 @@ import (
 	"resonate/pkg/sys/errkind"
 )
 
-// This file puts a file in place on a user's command: a version from the history, or a resolved conflict. The scan then
-// finds it like the user's own edit.
+// This file puts a file in place on a user's command: a version from the history, or a resolved conflict. Unlike
+// apply.go, it changes neither the record nor the tree, so the scanner finds the file like the user's own edit.
 
 // putBack moves temp to p, and the old file at p to the history. If that fails, it removes temp.
 func (ap *applier) putBack(temp, p string) error {
@@ -24,7 +24,8 @@ func (ap *applier) putBack(temp, p string) error {
 	return err
 }
 
-// swapInOrCopy is swapIn, but if p is on another file system, it swaps in a copy and leaves temp where it is.
+// swapInOrCopy calls swapIn. If temp cannot be renamed to p's file system, it swaps in a copy, leaves temp where it is,
+// and returns true. remove labels the removal of the copy after a failure.
 func (ap *applier) swapInOrCopy(remove safefs.Label, temp, p string) (copied bool, err error) {
 	if err = ap.placer.InWritable(p, func() error { return ap.swapIn(temp, p) }); !errkind.Is(err, syscall.EXDEV) {
 		return false, err
@@ -40,6 +41,7 @@ func (ap *applier) swapInOrCopy(remove safefs.Label, temp, p string) (copied boo
 	return true, err
 }
 
+// swapIn moves temp to p, with the metadata that a new file inherits there, and the old file to the history.
 func (ap *applier) swapIn(temp, p string) error {
 	_ = ap.metadata.InheritRestored(temp, p, time.Now()) // before it is visible; inheritRestored tries again, and reports
 	return ap.placer.Direct.SwapIn(temp, p, ap.inheritRestored)

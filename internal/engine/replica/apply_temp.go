@@ -11,6 +11,13 @@ import (
 	"resonate/pkg/sys/errkind"
 )
 
+// This file handles the temporary files of incoming versions (apply.go). They are normally renamed into place from the
+// node's own directory.
+//
+// A directory with its own encryption policy or quota project refuses renames and links across its border (EXDEV). The
+// node finds that out by trying, and sets the flag noRenames. A new file is then first copied to a temporary file
+// beside its path, and a displaced file is copied to the history afterwards.
+
 // dropFetched removes the fetched files that still wait when Run ends. The next run reuses only large ones.
 func (ap *applier) dropFetched() {
 	for _, queue := range ap.paths.queues() {
@@ -22,7 +29,7 @@ func (ap *applier) dropFetched() {
 	}
 }
 
-// A tempsHost is the applier as package tempfiles needs it.
+// A tempsHost gives package tempfiles access to the applier.
 type tempsHost struct{ ap *applier }
 
 func (h tempsHost) Unprotect(temp string) { h.ap.readOnly.UndoAt(temp) }
@@ -35,10 +42,6 @@ func (h tempsHost) Failed(cause error) {
 	}
 }
 
-// A directory with its own encryption policy or quota project refuses renames and links across its border (EXDEV). So a
-// new file is first copied to a temporary file beside its path, and a displaced file is copied to the history
-// afterwards. This node finds such directories by trying.
-
 // tempAt returns a temporary name to which the file at path can be renamed.
 func (ap *applier) tempAt(path string) string {
 	if dir := dirOf(path); ap.at(dir).is(noRenames) {
@@ -47,7 +50,8 @@ func (ap *applier) tempAt(path string) string {
 	return ap.folder.TempName()
 }
 
-// prepareAcrossDevices prepares p again, whose rename failed with cause, with a temporary file beside the path.
+// prepareAcrossDevices prepares p again with a temporary file beside its path, after its rename has failed with cause.
+// It returns cause if that cannot help, or if the file is too large to be copied on the loop.
 func (ap *applier) prepareAcrossDevices(p *placer.Prepared, cause error) (err error) {
 	dir, elsewhere := dirOf(p.Path), isInOtherDir(p.Content, p.Path)
 	if ap.at(dir).is(noRenames) && !elsewhere {
@@ -56,7 +60,7 @@ func (ap *applier) prepareAcrossDevices(p *placer.Prepared, cause error) (err er
 	ap.paths.mark(dir, noRenames)
 	if elsewhere {
 		if p.Content.Disk().Size > ap.temps.CopyLimit && ap.isQueued(p) {
-			return cause // blocked then calls bringBeside
+			return cause // blocked then calls copyBesidePath
 		}
 		beside, err := ap.placer.Copy(*p.Content, ap.tempAt(p.Path)+folder.Partial)
 		if err != nil {
@@ -70,7 +74,7 @@ func (ap *applier) prepareAcrossDevices(p *placer.Prepared, cause error) (err er
 	return err
 }
 
-// isQueued reports whether p applies a version from the queue of its path, which is tried again if it fails.
+// isQueued reports whether p applies a version from the queue of its path. Only such a put is retried after a failure.
 func (ap *applier) isQueued(p *placer.Prepared) bool {
 	at := ap.at(p.Path)
 	return at.rebase == nil && slices.ContainsFunc(at.incoming, func(in *incoming) bool { return &in.content == p.Content })
@@ -81,8 +85,9 @@ func isInOtherDir(c *placer.Content, path string) bool {
 	return c.Ready() && dirOf(c.Temp()) != dirOf(path)
 }
 
-// bringBeside starts a worker that copies the large temporary file of in beside its path, if that would fix cause.
-func (ap *applier) bringBeside(in *incoming, cause error) bool {
+// copyBesidePath starts a worker that copies the temporary file of in to the directory of its path, if cause says that
+// the file cannot be renamed there. It reports whether it has started one.
+func (ap *applier) copyBesidePath(in *incoming, cause error) bool {
 	if !errkind.Is(cause, syscall.EXDEV) || !isInOtherDir(&in.content, in.path) {
 		return false
 	}

@@ -13,13 +13,15 @@ import (
 	"resonate/merkle"
 )
 
-// This file handles what this disk cannot store. It sets such contents aside and brings them back: see package
-// unstorable.
+// Some versions cannot be stored on this disk: the file system refuses the name or the kind, or treats the name as
+// equal to another. Such a version still enters the tree, and package unstorable keeps its content for the peers. This
+// file stores these versions, and queues them again when the obstacle may be gone.
 
-// isRefused reports whether something keeps e off this disk. While its directory is on its way, no other name can be
-// there, so the disk is not asked: thousands of versions may wait for that directory, and each is retried every second.
+// isRefused reports whether this disk cannot store the live version e at path.
 func (ap *applier) isRefused(path string, e *merkle.Entry) bool {
 	dir := dirOf(path)
+	// A directory that has not arrived yet contains no name that could clash, so the disk is not asked. Thousands of
+	// versions may wait for that directory, and each is retried every second.
 	dirIsComing := dir != "" && ap.at(dir).is(inbound) && ap.catalog.CurrentDisk(dir).Kind == 0 && !ap.isUnstorable(dir)
 	if dirIsComing && !ap.unstorable.MayRefuse(strings.TrimPrefix(path, dir+"/")) && !ap.unstorable.RefusesKind(e) {
 		return false
@@ -30,7 +32,7 @@ func (ap *applier) isRefused(path string, e *merkle.Entry) bool {
 // storeOffDisk adds e to the tree, although this disk cannot store its name.
 func (ap *applier) storeOffDisk(in *incoming, e *merkle.Entry) error {
 	o := ap.unstorable.Obstacle(in.path, e)
-	if o == nil { // it has just gone
+	if o == nil { // the obstacle has just gone, so the version is retried
 		return errChangedHere
 	}
 	blocks, fetched := in.content.Blocks(), in.content.Ready() && e.Content == in.theirs.Content
@@ -61,7 +63,8 @@ func (ap *applier) storeOffDisk(in *incoming, e *merkle.Entry) error {
 	return nil
 }
 
-// reportUnstorable reports to the user the topmost path that this disk cannot store.
+// reportUnstorable reports why the path at cannot be stored. If the cause is a directory above it, only that directory
+// is reported.
 func (ap *applier) reportUnstorable(at string, o *unstorable.NameConflict) {
 	if at != o.Path {
 		ap.paths.setRefusal(at, nil)
@@ -89,12 +92,14 @@ func (ap *applier) retryUnstorable() {
 
 var errNameReserved = errors.New("another spelling of its name has only just been freed, and a program may be saving that file")
 
-// takesReservedName reports whether an unstorable entry would take a name that a user has only just freed.
+// takesReservedName reports whether the unstorable version in would take a name that a user has only just freed. It has
+// to wait then, because an editor may be in the middle of saving that file.
 func (ap *applier) takesReservedName(in *incoming, f *reconcile.Facts, now time.Time) bool {
 	return f.LocalState.Unstorable && !f.LocalState.Refused && in.theirs.Live() && ap.unstorable.IsReserved(ap.at(in.path).clashesWith, now)
 }
 
-// retryClashing queues the unstorable entries for which in has made room. in is acknowledged when they are in place.
+// retryClashing queues the unstorable entries that clashed with the name which in has just freed. The acknowledgement
+// of in waits until they are in place.
 func (ap *applier) retryClashing(in *incoming) {
 	if !ap.at(in.path).is(vacated) {
 		return

@@ -8,9 +8,9 @@ import (
 // While the disk has another size than it had, a file may be missing because a part of the disk is: see package
 // capacity. Package triage then holds the deletions that a scan finds, as it does those that lack a witness.
 
-// withoutOwnEvent returns the trigger of a missing path that no event has named. It was found by an event of its
+// indirectTrigger returns the trigger of a missing path that no event has named. It was found by an event of its
 // directory, or by a peer's version. If a disk may be missing, that proves no more than a scan.
-func (sc *scanner) withoutOwnEvent(path string, trigger changecheck.Trigger) changecheck.Trigger {
+func (sc *scanner) indirectTrigger(path string, trigger changecheck.Trigger) changecheck.Trigger {
 	if trigger == changecheck.ByEvent && (sc.capacity.Resized() || sc.ctimeCheck.Lacks(path, index.Disk{})) {
 		return changecheck.ByScan
 	}

@@ -5,8 +5,8 @@ import "resonate/merkle"
 // A new directory is published with its contents, so that peers can apply it at once. Its change waits for the first
 // read of the small files below it, but not for more than maxStaged of them: a large tree is published in parts.
 
-// waitsForReading makes the changes of new directories above a file wait until the file is read. It returns them.
-func (sc *scanner) waitsForReading(path string, size int64) (waiting []*change) {
+// makeDirsWaitForRead makes the changes of new directories above a file wait until the file is read. It returns them.
+func (sc *scanner) makeDirsWaitForRead(path string, size int64) (waiting []*change) {
 	if size > maxStagedFile {
 		return nil
 	}

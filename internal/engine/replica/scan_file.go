@@ -52,8 +52,8 @@ func (sc *scanner) foundFile(path string, info safefs.Info, trigger changecheck.
 	}
 }
 
-// foundSimple handles what has no content to be read: directories and symlinks.
-func (sc *scanner) foundSimple(path string, attrs merkle.Attributes, info safefs.Info, trigger changecheck.Trigger) {
+// foundDirOrSymlink handles what has no content to be read: directories and symlinks.
+func (sc *scanner) foundDirOrSymlink(path string, attrs merkle.Attributes, info safefs.Info, trigger changecheck.Trigger) {
 	rec := sc.catalog.Record(path)
 	disk := folder.DiskOf(info)
 	same := rec != nil && folder.SameDisk(rec.Disk(), info)

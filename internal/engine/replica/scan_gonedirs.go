@@ -73,11 +73,11 @@ func (g *goneDirs) covers(path string) bool {
 	return renames.Innermost(g.byPath, path) != nil || renames.Innermost(g.byNewName, path) != nil
 }
 
-// nowAbove returns the directory whose new name is above a path, or nil.
-func (g *goneDirs) nowAbove(path string) *goneDir { return renames.Innermost(g.byNewName, dirOf(path)) }
+// movedAbove returns the directory whose new name is above a path, or nil.
+func (g *goneDirs) movedAbove(path string) *goneDir { return renames.Innermost(g.byNewName, dirOf(path)) }
 
-// mayStayWhole reports whether nothing needs to know of each path in a missing directory.
-func (sc *scanner) mayStayWhole(dir string) bool {
+// mayStayUnexpanded reports whether nothing needs to know of each path in a missing directory.
+func (sc *scanner) mayStayUnexpanded(dir string) bool {
 	u, _ := appfiles.InRepository(dir + "/")
 	switch {
 	case sc.paths.count(onHold)+sc.paths.count(onHoldBefore) > 0, u.Kind == appfiles.Git: // a hold spreads from file to file
@@ -110,9 +110,9 @@ func (sc *scanner) observeMovedTree(m watcher.Rename) {
 	}
 }
 
-// carrierOf returns the missing directory that has taken along what was found at a path, or nil.
-func (sc *scanner) carrierOf(path string, info safefs.Info) *goneDir {
-	d := sc.goneDirs.nowAbove(path)
+// movedWithDir returns the missing directory that has taken along what was found at a path, or nil.
+func (sc *scanner) movedWithDir(path string, info safefs.Info) *goneDir {
+	d := sc.goneDirs.movedAbove(path)
 	if d == nil || sc.catalog.CurrentDisk(d.path+path[len(d.newName):]).Inode != info.Inode {
 		return nil
 	}
@@ -125,14 +125,14 @@ func (sc *scanner) postponeListing(d *goneDir, l listing, examine func(statResul
 	l.unwatched = true
 	d.listings = append(d.listings, l)
 	for _, e := range l.entries {
-		if path := merkle.Join(l.dir, e.Name); e.Err == nil && sc.carrierOf(path, e.Info) == nil && sc.hasLeft(e.Info.Inode) {
+		if path := merkle.Join(l.dir, e.Name); e.Err == nil && sc.movedWithDir(path, e.Info) == nil && sc.hasLeft(e.Info.Inode) {
 			examine(statResult{path, e.Info})
 		}
 	}
 }
 
-// expandHolder expands the missing directory below which an inode is recorded, if there is one.
-func (sc *scanner) expandHolder(inode uint64) {
+// expandDirOfInode expands the missing directory below which an inode is recorded, if there is one.
+func (sc *scanner) expandDirOfInode(inode uint64) {
 	g := &sc.goneDirs
 	for _, d := range g.unindexed {
 		for path := range sc.tree.PathsBelow(d.path) {
@@ -148,7 +148,7 @@ func (sc *scanner) expandHolder(inode uint64) {
 // expandDecided expands the missing directories that wait for no move. It reports whether there were any.
 func (sc *scanner) expandDecided() bool {
 	return sc.expandAll(func(d *goneDir) bool {
-		if !sc.paths.foundGone(d.path) || !sc.mayStayWhole(d.path) {
+		if !sc.paths.foundGone(d.path) || !sc.mayStayUnexpanded(d.path) {
 			return true
 		}
 		if d.newName == "" {
@@ -194,7 +194,7 @@ func (sc *scanner) expand(d *goneDir) {
 		}
 		sc.forgetRules(d.path)
 	default:
-		sc.missingWithAll(d.path, d.contentsTrigger())
+		sc.missingRecursively(d.path, d.contentsTrigger())
 	}
 	var differing []statResult
 	for _, l := range d.listings { // what is missing comes first

@@ -87,15 +87,15 @@ func (sc *scanner) joinLink(c *change, paths []string, fresh map[*change]bool) {
 		case own != nil && own.attrs != nil && own.disk.Inode == c.disk.Inode && fresh[own]:
 			own.attrs.Link, own.attrs.MTime = id, c.attrs.MTime
 		case own != nil && own.attrs != nil && own.disk.Inode == c.disk.Inode:
-			sc.changedAlike(path, c, id)
+			sc.copyChangeTo(path, c, id)
 		case own == nil && sc.at(path).hashing == nil && sc.at(path).held == nil:
-			sc.changedAlike(path, c, id)
+			sc.copyChangeTo(path, c, id)
 		}
 	}
 }
 
-// changedAlike notes the change c for path, which is another name of the same file.
-func (sc *scanner) changedAlike(path string, c *change, id merkle.Hash) {
+// copyChangeTo notes the change c for path, which is another name of the same file.
+func (sc *scanner) copyChangeTo(path string, c *change, id merkle.Hash) {
 	info, err := sc.root.Lstat(path)
 	if err != nil || info.Inode != c.disk.Inode || info.MTime != c.disk.MTime || info.Size != c.disk.Size {
 		sc.scanPath(path, c.trigger)
@@ -131,8 +131,8 @@ func (sc *scanner) scanOtherNames(path string) {
 	}
 }
 
-// scanNamesLeft scans the other names of the file that this node has just taken from path.
-func (sc *scanner) scanNamesLeft(path string) {
+// scanRemainingLinks scans the other names of the file that this node has just taken from path.
+func (sc *scanner) scanRemainingLinks(path string) {
 	defer sc.evidence.UseOwn()()
 	sc.scanOtherNames(path)
 }

@@ -20,22 +20,22 @@ import (
 // foundMissing notes that path, and all below it, is gone.
 func (sc *scanner) foundMissing(path string, trigger changecheck.Trigger) {
 	if !sc.evidence.InUse() {
-		trigger = sc.withoutOwnEvent(path, trigger)
+		trigger = sc.indirectTrigger(path, trigger)
 	}
-	if d := sc.goneDirs.nowAbove(path); d != nil { // its record may still be under the old name
+	if d := sc.goneDirs.movedAbove(path); d != nil { // its record may still be under the old name
 		d.findings = append(d.findings, sc.findingAt(path, trigger))
 	}
 	isNews := sc.catalog.CurrentDisk(path).Kind == merkle.Dir && sc.tree.HasLive(path) && !sc.paths.foundGone(path)
 	ctimesSuffice := sc.ctimesShowWrites() || !sc.catalog.Scanned() // the first scan has nothing else
-	if sc.goneDirs.byPath[path] != nil || isNews && ctimesSuffice && sc.mayStayWhole(path) {
+	if sc.goneDirs.byPath[path] != nil || isNews && ctimesSuffice && sc.mayStayUnexpanded(path) {
 		sc.dirMissing(path, trigger)
 	} else {
-		sc.missingWithAll(path, trigger)
+		sc.missingRecursively(path, trigger)
 	}
 }
 
-// missingWithAll is foundMissing with a change for each path.
-func (sc *scanner) missingWithAll(path string, trigger changecheck.Trigger) {
+// missingRecursively is foundMissing with a change for each path.
+func (sc *scanner) missingRecursively(path string, trigger changecheck.Trigger) {
 	sc.foundMissingBelow(path, trigger)
 	sc.missing(path, trigger)
 	sc.forgetRules(path)
@@ -105,7 +105,7 @@ func (sc *scanner) foundGoneIn(dir string, trigger changecheck.Trigger) {
 	entries, _ := sc.root.ReadDir(cmp.Or(dir, ".")) // a stat of each name would cost three system calls
 	for _, path := range sc.unlisted(dir, entries) {
 		if _, err := sc.root.Lstat(path); errors.Is(err, fs.ErrNotExist) {
-			sc.foundMissing(path, sc.withoutOwnEvent(path, trigger))
+			sc.foundMissing(path, sc.indirectTrigger(path, trigger))
 		}
 	}
 }

@@ -112,7 +112,7 @@ func (sc *scanner) replacedByProgram(path string, b watcher.Batch) bool {
 // with that, which is therefore expanded.
 func (sc *scanner) hasLeft(inode uint64) bool {
 	if !sc.renames.HasLeft(inode) {
-		sc.expandHolder(inode)
+		sc.expandDirOfInode(inode)
 	}
 	return sc.renames.HasLeft(inode)
 }

@@ -120,7 +120,7 @@ func (sc *scanner) scanPath(path string, trigger changecheck.Trigger) {
 
 // found is scanPath for a path that exists and has been statted.
 func (sc *scanner) found(path string, info safefs.Info, trigger changecheck.Trigger) {
-	if d := sc.carrierOf(path, info); d != nil {
+	if d := sc.movedWithDir(path, info); d != nil {
 		d.findings = append(d.findings, sc.findingAt(path, trigger))
 		return
 	}
@@ -171,7 +171,7 @@ func (sc *scanner) found(path string, info safefs.Info, trigger changecheck.Trig
 		if sc.unreadable(path) {
 			sc.startScan(path, false) // perhaps it can be listed by now
 		}
-		sc.foundSimple(path, merkle.Attributes{Kind: merkle.Dir, Mode: info.Mode}, info, trigger)
+		sc.foundDirOrSymlink(path, merkle.Attributes{Kind: merkle.Dir, Mode: info.Mode}, info, trigger)
 	case safefs.Symlink:
 		target, err := sc.root.Readlink(path)
 		// It was replaced meanwhile, and the watcher reports that.
@@ -182,7 +182,7 @@ func (sc *scanner) found(path string, info safefs.Info, trigger changecheck.Trig
 			sc.reportUnreadable(path, err.Error())
 			return
 		}
-		sc.foundSimple(path, merkle.Attributes{Kind: merkle.Symlink, MTime: info.MTime, Target: target}, info, trigger)
+		sc.foundDirOrSymlink(path, merkle.Attributes{Kind: merkle.Symlink, MTime: info.MTime, Target: target}, info, trigger)
 	case safefs.File:
 		sc.foundFile(path, info, trigger)
 	default:

@@ -37,7 +37,7 @@ func (sc *scanner) scanClosed() {
 		info, err := sc.root.Lstat(path)
 		switch {
 		case err != nil || info.Kind != safefs.File: // events report these
-		case sc.asFound(path, info):
+		case sc.unchangedSinceFound(path, info):
 			sc.readIfClosed(path)
 		case sc.sessions.SendsNotices() && sc.at(path).hashing == nil && !sc.ignores(path, false):
 			sc.rest(path, &hashState{info: info}, eventLag)
@@ -66,8 +66,8 @@ func (sc *scanner) beingRead(path string, info safefs.Info) bool {
 	return h != nil && h.info == info && !sc.tick.IsCoarse()
 }
 
-// asFound reports whether a file is unchanged since it was found. It may still be being read, or wait to be published.
-func (sc *scanner) asFound(path string, info safefs.Info) bool {
+// unchangedSinceFound reports whether a file is unchanged since it was found. It may still be being read, or wait to be published.
+func (sc *scanner) unchangedSinceFound(path string, info safefs.Info) bool {
 	c, rec := sc.at(path).change, sc.catalog.Record(path)
 	var d index.Disk
 	switch {
@@ -173,8 +173,8 @@ const (
 	restsToReport = 3                      // after this many, the status shows a problem
 )
 
-// letRest lets a file rest that changed during a read of length took, if that was long. It reports whether it did.
-func (sc *scanner) letRest(path string, h *hashState, took time.Duration) bool {
+// delayUnsteadyRead lets a file rest that changed during a read of length took, if that was long. It reports whether it did.
+func (sc *scanner) delayUnsteadyRead(path string, h *hashState, took time.Duration) bool {
 	if took < shortRead || !sc.busyWriting(path) {
 		return false
 	}

@@ -18,7 +18,7 @@ func (sc *scanner) findSources(found []statResult) {
 	var inodes []uint64
 	for _, s := range found {
 		hasOneName := s.info.Kind == safefs.Dir || s.info.Links <= 1
-		explained := sc.renames.HasLeft(s.info.Inode) || sc.carrierOf(s.path, s.info) != nil
+		explained := sc.renames.HasLeft(s.info.Inode) || sc.movedWithDir(s.path, s.info) != nil
 		if hasOneName && !explained && !folder.IsOurs(s.path) && sc.isUnrecorded(s.path) {
 			inodes = append(inodes, s.info.Inode)
 		}

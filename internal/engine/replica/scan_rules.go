@@ -17,11 +17,11 @@ import (
 // true.
 func (sc *scanner) refreshRules(dir string) (unsettled bool) {
 	changed, err := sc.rules.Refresh(dir, ignore.Name, "", sc.forRules)
-	unsettled = sc.followRules(dir, ignore.Name, changed, err)
+	unsettled = sc.handleRuleResult(dir, ignore.Name, changed, err)
 	mounted := sc.mountView.isMounted() // a link may lead into the mount, which the daemon must not access
 	sc.rules.FollowLink(dir, !mounted && sc.forRules.IsMadeHere(merkle.Join(dir, gitrepo.DirName)))
 	changed, err = sc.rules.Refresh(dir, ignore.GitName, "", sc.forRules)
-	return sc.followRules(dir, ignore.GitName, changed, err) || unsettled
+	return sc.handleRuleResult(dir, ignore.GitName, changed, err) || unsettled
 }
 
 // rereadOwnRules rereads the rules that depend on a path which this node has just written or removed.
@@ -35,13 +35,13 @@ func (sc *scanner) rereadOwnRules(path string) {
 		kind = ignore.Name
 	}
 	changed, err := sc.rules.Refresh(dir, kind, path, sc.forRules)
-	if sc.followRules(dir, kind, changed, err); changed {
+	if sc.handleRuleResult(dir, kind, changed, err); changed {
 		sc.markUnfetched(dir)
 	}
 }
 
-// followRules acts on the result of reading one rule file.
-func (sc *scanner) followRules(dir, name string, changed bool, err error) (unsettled bool) {
+// handleRuleResult acts on the result of reading one rule file.
+func (sc *scanner) handleRuleResult(dir, name string, changed bool, err error) (unsettled bool) {
 	path := merkle.Join(dir, name)
 	beingWritten := errors.Is(err, folder.ErrBeingWritten)
 	// A repair that was published before it applied would later pass for a peer's change.
