@@ -2,12 +2,15 @@ package replica
 
 import "time"
 
-// This file reads the directories of a new node in the order in which a peer announces them: see approvals_adopt.go.
+// A new node often has the folder's files already. It adopts an equal file under the peer's version, instead of
+// publishing its own (approvals_adopt.go). That needs the file and the peer's announcement at the same time, so this
+// file makes the first scan read new directories in the order in which the peer announces them.
 
-// firstPeerTime is how long after its start a node expects its first session.
+// firstPeerTime is how long after its start a new node delays the reading of a large folder to wait for its first peer.
 const firstPeerTime = time.Second
 
-// readForAdoption has a directory that the first scan has found read next.
+// readForAdoption moves a directory that a peer has announced from scanLane to adoptLane, which is read sooner. It does
+// nothing if the reading of d has begun.
 func (sc *scanner) readForAdoption(d *newDir) {
 	if d.lane == &sc.scanLane && !d.begun {
 		sc.scanLane.files -= len(d.files)
@@ -16,12 +19,14 @@ func (sc *scanner) readForAdoption(d *newDir) {
 	}
 }
 
-// yieldsToAdoption reports whether the next directory of a lane waits for a peer's announcement.
+// yieldsToAdoption reports whether the next directory of l must not be read yet, because a peer may still announce it.
 func (sc *scanner) yieldsToAdoption(l *dirQueue, now time.Time) bool {
 	d := l.dirs[0]
 	return l == &sc.scanLane && !d.begun && sc.allows(adoptEqual, d.path) && (sc.awaitsFirstPeer(now) || sc.sessions.AwaitsLeader(d.path, now))
 }
 
+// awaitsFirstPeer reports whether this node has just started with many unread files, and expects a peer that it has
+// never met. If so, it schedules a turn for the end of that wait.
 func (sc *scanner) awaitsFirstPeer(now time.Time) bool {
 	wait := firstPeerTime - now.Sub(sc.started)
 	if wait <= 0 || len(sc.members) > 0 || sc.scanLane.files < largeTree || !sc.expectsPeers() {
@@ -31,5 +36,5 @@ func (sc *scanner) awaitsFirstPeer(now time.Time) bool {
 	return true
 }
 
-// isReadForAdoption reports whether a peer has announced the directories of a subtree.
+// isReadForAdoption reports whether a peer has announced the directories of t.
 func (sc *scanner) isReadForAdoption(t *subtree) bool { return t.lane == &sc.adoptLane }

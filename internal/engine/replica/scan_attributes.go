@@ -8,9 +8,11 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// attributesDiffer reports whether an otherwise unchanged path has other attributes than its record. It updates attrs
-// and disk, which begin as the synced and the recorded values. Attributes that this user may not read count as
-// unchanged.
+// This file compares a path's extended attributes and owner with its record, as a part of its scan (scan_path.go). They
+// cost extra system calls, so they are read only if the stat or an event shows that they may have changed.
+
+// attributesDiffer reports whether the extended attributes or the owner of path differ from those in disk. If it reads
+// them, it stores them in attrs and disk. Attributes that cannot be read count as unchanged.
 func (sc *scanner) attributesDiffer(path string, info safefs.Info, trigger changecheck.Trigger, attrs *merkle.Attributes, disk *index.Disk) bool {
 	if !sc.completeEvidence(changecheck.Evidence{Event: trigger == changecheck.ByEvent}).AttributesStale(*disk, info) {
 		return false
@@ -18,7 +20,7 @@ func (sc *scanner) attributesDiffer(path string, info safefs.Info, trigger chang
 	a, err := sc.folder.AttributesAt(path)
 	if err != nil {
 		sc.log.Debug("attributes cannot be read", "path", path, "cause", err)
-		// an entry without an owner would match any owner
+		// Take the owner from the stat, because an entry without an owner would match any owner.
 		attrs.Owner, disk.Owner = sc.folder.OwnerName(info), sc.folder.OwnerOnDisk(info)
 		if mine := sc.tree.Get(path); mine.Live() && mine.Kind == attrs.Kind {
 			attrs.Xattrs, attrs.Owner = mine.Xattrs, mine.Owner
@@ -33,8 +35,8 @@ func (sc *scanner) attributesDiffer(path string, info safefs.Info, trigger chang
 	return disk.XattrHash != before.XattrHash || disk.Owner != before.Owner
 }
 
-// noteScanned notes that path was found as recorded. It saves the record after a scan, or the next start would read the
-// attributes again. It also saves a file's new ctime, or the next start would read the content again.
+// noteScanned updates the ctime in the record of an unchanged path, and the time at which its attributes were read. It
+// schedules a commit if the next start would otherwise read the attributes or the content again.
 func (sc *scanner) noteScanned(path string, disk index.Disk, trigger changecheck.Trigger) {
 	rec := sc.catalog.Record(path)
 	if rec == nil || rec.Looked == disk.ReadAt && rec.CTime == disk.CTime {
@@ -48,7 +50,7 @@ func (sc *scanner) noteScanned(path string, disk index.Disk, trigger changecheck
 	}
 }
 
-// attributesAsRecorded reports whether the attributes at path are as recorded, mode and times aside.
+// attributesAsRecorded reports whether the extended attributes and the owner of path match its record, or it has none.
 func (sc *scanner) attributesAsRecorded(path string, info safefs.Info) bool {
 	disk := sc.catalog.CurrentDisk(path)
 	var attrs merkle.Attributes

@@ -5,11 +5,13 @@ import (
 	"resonate/internal/folder/index"
 )
 
-// While the disk has another size than it had, a file may be missing because a part of the disk is: see package
-// capacity. Package triage then holds the deletions that a scan finds, as it does those that lack a witness.
+// If the folder's file system has changed its size, a file may be missing only because one disk of a pool is not
+// mounted: see package capacity. Deletions that a scan finds then need approval, like those whose parent directory has
+// an unchanged ctime (package ctimecheck).
 
-// indirectTrigger returns the trigger of a missing path that no event has named. It was found by an event of its
-// directory, or by a peer's version. If a disk may be missing, that proves no more than a scan.
+// indirectTrigger returns the trigger for a missing path that had no event of its own, but was found through an event
+// of its directory or a peer's version. If a disk may be missing, that does not prove that a user has deleted the path,
+// so the trigger becomes ByScan.
 func (sc *scanner) indirectTrigger(path string, trigger changecheck.Trigger) changecheck.Trigger {
 	if trigger == changecheck.ByEvent && (sc.capacity.Resized() || sc.ctimeCheck.Lacks(path, index.Disk{})) {
 		return changecheck.ByScan
@@ -17,7 +19,8 @@ func (sc *scanner) indirectTrigger(path string, trigger changecheck.Trigger) cha
 	return trigger
 }
 
-// acceptCapacity is called when the findings of a scan of the whole folder have been judged.
+// acceptCapacity accepts the file system's present size as normal, unless a change is still held because of that size.
+// It is called after a walk of the whole folder.
 func (sc *scanner) acceptCapacity() {
 	if sc.paths.any(onHold, func(path string) bool { return sc.at(path).held.Reason == index.HeldResized }) {
 		return

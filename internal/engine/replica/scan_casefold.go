@@ -9,8 +9,12 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// scanOtherSpelling continues a scan that found nothing at path and failed with err. An event names a file as the
-// program spelled it, so the file may exist under another spelling, or be gone.
+// This file extends the scan of a path (scan_path.go) for disks that ignore case or Unicode form. There an event may
+// spell a name differently from the directory, and a rename can replace a file of another spelling without an event for
+// it.
+
+// scanOtherSpelling is called when the stat of path has found nothing, with the error err. An event names a file as the
+// program spelled it. So this scans the spelling that the disk has, or looks for a recorded spelling that is gone.
 func (sc *scanner) scanOtherSpelling(path string, err error, trigger changecheck.Trigger) {
 	sc.noteVacated(path)
 	var other *safefs.OtherSpelling
@@ -23,7 +27,8 @@ func (sc *scanner) scanOtherSpelling(path string, err error, trigger changecheck
 	}
 }
 
-// foundOtherSpellingsGone finds what new names have replaced. A rename to FOO replaces foo without an event.
+// foundOtherSpellingsGone scans the recorded files that the new names among paths have replaced. A rename to FOO
+// replaces foo without an event for foo.
 func (sc *scanner) foundOtherSpellingsGone(paths []string) {
 	if !sc.unstorable.Folds() {
 		return

@@ -10,21 +10,25 @@ import (
 	"resonate/watcher"
 )
 
-// This file gathers the evidence on whether a file has changed.
+// This file gathers the evidence with which package changecheck decides whether a scanned file (scan_path.go) must be
+// read.
 
-// verdict compares a stat with what was recorded or found earlier. e has what the caller knows of the file.
+// verdict compares the stat now with was, which is a record or an earlier finding. e has what the caller knows about
+// this one file.
 func (sc *scanner) verdict(was index.Disk, now safefs.Info, e changecheck.Evidence) changecheck.Verdict {
 	return changecheck.Compare(was, now, sc.completeEvidence(e))
 }
 
-// completeEvidence adds to e what holds for all files.
+// completeEvidence adds to e the facts that are the same for all files, such as the clock's resolution.
 func (sc *scanner) completeEvidence(e changecheck.Evidence) changecheck.Evidence {
 	e.Tick, e.Now, e.KeepOwner, e.XattrsSince = sc.tick, time.Now().UnixNano(), sc.o.KeepOwner, sc.metadata.XattrsSince()
 	e.Event = e.Event || sc.interrupted && !sc.catalog.Scanned() // the last run may have left an event unhandled
 	return e
 }
 
-// noteUnknownName notes when an event may be about another name of a known file.
+// noteUnknownName checks whether an event at path, which is not recorded with this inode, may be about a hard link to
+// another file. A write through that link raises no event for the file's known names, so the evidence is told, and a
+// walk of the whole folder follows.
 func (sc *scanner) noteUnknownName(path string, info safefs.Info, gone bool) {
 	if rec := sc.catalog.Record(path); rec != nil && rec.Kind != 0 && rec.Inode == info.Inode {
 		return
@@ -35,7 +39,8 @@ func (sc *scanner) noteUnknownName(path string, info safefs.Info, gone bool) {
 	}
 }
 
-// rescanStale rescans the path of a stale change. If the change kept the content, an event reports any write since.
+// rescanStale scans the path of c again, because the file has changed since c was found. If c changed only metadata,
+// the file need not be read, because any write since then raises its own event.
 func (sc *scanner) rescanStale(c *change) {
 	if c.keepBlocks {
 		defer sc.evidence.UseOwn()()

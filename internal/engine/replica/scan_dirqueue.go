@@ -12,23 +12,25 @@ import (
 
 // This file has the queues in which new directories wait to be read (scan_newdir.go), and divides them into subtrees.
 
-// A dirQueue has the new directories that wait to be read. Events have their own, and do not wait behind a scan.
+// A dirQueue, also called a lane, has new directories that wait to be read. Those that events have reported have their
+// own queue, so that they do not wait behind a long walk.
 type dirQueue struct {
 	trigger changecheck.Trigger
 	dirs    []*newDir
-	files   int      // in dirs, and being read
-	reading *subtree // nil: none
+	files   int      // the number of files in dirs, postponed and reading
+	reading *subtree // the subtree that the readers have now, or nil
 
-	postponed []postponedDirs // they count in files too
+	postponed []postponedDirs
 }
 
-// postponedDirs are read when their wait has ended or turned out long. Other directories go ahead of them.
+// postponedDirs are directories that share a wait for a rule file, which may still be on its way (see package
+// leakguard). They are read when the wait has ended or has turned out to be long. Other directories go ahead meanwhile.
 type postponedDirs struct {
 	wait *leakguard.Wait
 	dirs []*newDir
 }
 
-// add appends a directory, whose wait may be nil.
+// add appends d to the queue, or postpones it if its wait for a rule file may end soon. wait may be nil.
 func (l *dirQueue) add(d *newDir, wait *leakguard.Wait) {
 	d.lane = l
 	l.files += len(d.files)
@@ -42,7 +44,8 @@ func (l *dirQueue) add(d *newDir, wait *leakguard.Wait) {
 	}
 }
 
-// resumePostponed puts the directories that are due at the front, since those below them may be in the lane already.
+// resumePostponed moves the postponed directories that are due to the front of the queue. They must come before their
+// subdirectories, which may be queued already.
 func (l *dirQueue) resumePostponed() {
 	var due []*newDir
 	l.postponed = slices.DeleteFunc(l.postponed, func(p postponedDirs) bool {
@@ -55,7 +58,7 @@ func (l *dirQueue) resumePostponed() {
 	l.dirs = slices.Insert(l.dirs, 0, due...)
 }
 
-// begin hands the next subtree to the readers. seen is how often the watcher has reported something.
+// begin hands the next subtree to the readers. seen is the number of batches of events so far: see stillAsRead.
 func (l *dirQueue) begin(readers *reader.Pool, seen int) *subtree {
 	t := l.next()
 	jobs := make([]reader.Job, 0, t.files)
@@ -68,7 +71,8 @@ func (l *dirQueue) begin(readers *reader.Pool, seen int) *subtree {
 	return t
 }
 
-// next takes as much as a peer can stage at once. It splits a directory tree only if it can never fit.
+// next removes the next subtree from the queue. It has as many whole directory trees as a peer can stage at once. A
+// tree is split only if it is too large even by itself.
 func (l *dirQueue) next() *subtree {
 	t := &subtree{lane: l}
 	for len(l.dirs) > 0 {
@@ -85,7 +89,7 @@ func (l *dirQueue) next() *subtree {
 		for _, d := range l.dirs[:n] {
 			t.take(d)
 		}
-		clear(l.dirs[:n]) // or their listings would stay in memory until the last is read
+		clear(l.dirs[:n]) // otherwise the array keeps their listings in memory
 		l.dirs = l.dirs[n:]
 	}
 	if len(l.dirs) == 0 {
@@ -94,7 +98,8 @@ func (l *dirQueue) next() *subtree {
 	return t
 }
 
-// fitting returns the number of directories in the first directory's tree, or 0 if t has no room for them all.
+// fitting returns the length of the run at the front of the queue that consists of the first directory and those below
+// it. It returns 0 if t has no room for all of them.
 func (l *dirQueue) fitting(t *subtree) (n int) {
 	entries, bytes, below := t.files+len(t.portions), t.bytes, folder.Below(l.dirs[0].path)
 	for ; n < len(l.dirs) && below(l.dirs[n].path); n++ {
@@ -112,7 +117,7 @@ func (t *subtree) take(d *newDir) bool {
 		return true
 	}
 	p := portion{newDir: d, first: !d.begun}
-	if d.begun = true; p.first { // so that the names of its bundles do not interleave
+	if d.begun = true; p.first { // sorted, so that each bundle gets its own range of names
 		slices.SortFunc(d.files, func(a, b statResult) int { return strings.Compare(a.path, b.path) })
 	}
 	for ; p.count < len(d.files) && t.files < maxStaged && t.bytes+d.files[p.count].info.Size <= maxStagedBytes; p.count++ {

@@ -2,10 +2,12 @@ package replica
 
 import "resonate/merkle"
 
-// A new directory is published with its contents, so that peers can apply it at once. Its change waits for the first
-// read of the small files below it, but not for more than maxStaged of them: a large tree is published in parts.
+// A new directory is published together with its contents, so that peers can apply it in one step. Its change therefore
+// waits until the small files below it are read. It stops waiting after maxStaged files, so a large tree is published
+// in parts. This concerns files that are read one by one; scan_newdir.go reads whole directories.
 
-// makeDirsWaitForRead makes the changes of new directories above a file wait until the file is read. It returns them.
+// makeDirsWaitForRead makes the changes of the new directories above a small file wait until the file is read. It
+// returns those changes, and hashed ends their wait.
 func (sc *scanner) makeDirsWaitForRead(path string, size int64) (waiting []*change) {
 	if size > maxStagedFile {
 		return nil
@@ -22,14 +24,7 @@ func (sc *scanner) makeDirsWaitForRead(path string, size int64) (waiting []*chan
 	return waiting
 }
 
-// wasRead notes that a file for which changes waited was read.
-func wasRead(waiting []*change) {
-	for _, c := range waiting {
-		c.reading--
-	}
-}
-
-// gathers reports whether a change waits for files to be read, or is below one that does.
+// gathers reports whether c, or the change of a directory above it, is still waiting for files to be read.
 func (c *change) gathers() bool {
 	for ; c != nil; c = c.under {
 		if c.reading > 0 && c.read <= maxStaged {

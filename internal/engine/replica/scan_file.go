@@ -11,7 +11,10 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// foundFile compares a file with the latest that is known of it, and has it read unless its content is the same.
+// This file has the last step of a scan (scan_path.go): it compares a file, directory or symlink with its record.
+
+// foundFile compares a regular file with its record. It starts a read if the content may have changed, and creates a
+// change at once if only the metadata or the hard links have.
 func (sc *scanner) foundFile(path string, info safefs.Info, trigger changecheck.Trigger) {
 	p := sc.at(path)
 	if h := p.held; h.staysHeld() && h.attrs != nil {
@@ -30,7 +33,7 @@ func (sc *scanner) foundFile(path string, info safefs.Info, trigger changecheck.
 		sc.hash(path, info, trigger)
 		return
 	}
-	disk.CTime = info.CTime // the time of reading stays: a write event may still be on its way
+	disk.CTime = info.CTime // Checked stays as it is, because a write event may still be on its way
 	var attrs merkle.Attributes
 	e := sc.tree.Get(path)
 	if e.Live() {
@@ -52,7 +55,8 @@ func (sc *scanner) foundFile(path string, info safefs.Info, trigger changecheck.
 	}
 }
 
-// foundDirOrSymlink handles what has no content to be read: directories and symlinks.
+// foundDirOrSymlink compares a directory or symlink with its record, and creates a change if they differ. attrs has
+// what the stat and the link's target show.
 func (sc *scanner) foundDirOrSymlink(path string, attrs merkle.Attributes, info safefs.Info, trigger changecheck.Trigger) {
 	rec := sc.catalog.Record(path)
 	disk := folder.DiskOf(info)
@@ -85,7 +89,8 @@ func (sc *scanner) foundDirOrSymlink(path string, attrs merkle.Attributes, info 
 	sc.changed(&change{path: path, attrs: &attrs, disk: disk, trigger: trigger})
 }
 
-// modeChanged reports whether the mode has changed since info. Attributes read since, such as an ACL, depend on it.
+// modeChanged reports whether the mode of path has changed since the stat info. The caller must then start over,
+// because an ACL that it has read meanwhile belongs to the new mode.
 func (sc *scanner) modeChanged(path string, info safefs.Info) bool {
 	now, err := sc.root.Lstat(path)
 	return err == nil && now.Mode != info.Mode
@@ -103,8 +108,8 @@ func (sc *scanner) unchanged(path string) {
 	sc.resume(path)
 }
 
-// isAsFound reports whether a path is still as it was found. A deleted directory raises only one event, which does not
-// lead to the new files in it that are not published yet.
+// isAsFound reports whether the disk still shows the change c, so that c can be published. Events cannot be relied on
+// for that: a deleted directory raises only one event, which does not lead to the unpublished new files in it.
 func (sc *scanner) isAsFound(c *change, lost lostDirs) bool {
 	if c.attrs == nil && lost.above(c.path) != "" {
 		return true

@@ -15,35 +15,31 @@ import (
 	"resonate/watcher"
 )
 
-// A missing directory is one change for as long as it may have been moved. What is found in it under its new name is
-// compared with the records only after that decision. So the files of a moved directory never become changes. In every
-// other case the directory is expanded: each path below it gets its own deletion.
+// The rename of a directory with many files should cost as little as that of one file. So a missing directory gets only
+// one change, for as long as it may have been moved (scan_moves.go). The records below it stay, and the paths that are
+// found below its new name are set aside.
+//
+// Once the move is published or ruled out, the directory is expanded. Each path that is still recorded below its old
+// name gets its own deletion, and the paths that were set aside are scanned. After a published move nothing is recorded
+// there, and those paths match their moved records, so the files never become changes.
 
-// A goneDir is a missing directory that is not expanded.
+// A goneDir is a missing directory that is not expanded yet.
 type goneDir struct {
 	finding
-	newName    string // "": it was not found
+	newName    string // where the directory was found again; "": nowhere yet
 	unreported string // its new name, if the watcher asks for a scan of that instead of reporting its contents
 
-	// What was found, or found missing, below its new name.
+	// The paths and listings below the new name, whose comparison with the records is postponed.
 	findings []finding
 	listings []listing
 }
 
-// contentsTrigger returns what has found the paths below d missing.
-func (d *goneDir) contentsTrigger() changecheck.Trigger {
-	if d.unreported != "" {
-		return changecheck.ByScan
-	}
-	return d.trigger
-}
-
-// goneDirs has these directories. The zero value is empty.
+// goneDirs is the set of missing directories that are not expanded yet. The zero value is empty.
 type goneDirs struct {
 	byPath    map[string]*goneDir
 	byNewName map[string]*goneDir
-	holders   map[uint64]*goneDir // by the inodes that are recorded below them
-	unindexed []*goneDir          // not in holders, which most moves never need
+	holders   map[uint64]*goneDir // by the inode of each path that is recorded below them
+	unindexed []*goneDir          // not added to holders yet: most moves never need that index
 }
 
 func (g *goneDirs) add(d *goneDir) {
@@ -68,15 +64,18 @@ func (g *goneDirs) setNewName(path, newName string) {
 	}
 }
 
-// covers reports whether a path is at or below either name of such a directory.
+// covers reports whether path is at or below the old or the new name of a directory in g.
 func (g *goneDirs) covers(path string) bool {
 	return renames.Innermost(g.byPath, path) != nil || renames.Innermost(g.byNewName, path) != nil
 }
 
-// movedAbove returns the directory whose new name is above a path, or nil.
-func (g *goneDirs) movedAbove(path string) *goneDir { return renames.Innermost(g.byNewName, dirOf(path)) }
+// movedAbove returns the missing directory whose new name is above path, or nil.
+func (g *goneDirs) movedAbove(path string) *goneDir {
+	return renames.Innermost(g.byNewName, dirOf(path))
+}
 
-// mayStayUnexpanded reports whether nothing needs to know of each path in a missing directory.
+// mayStayUnexpanded reports whether the missing directory dir can be treated as one change. It cannot if holds, locks,
+// ignore rules or a git repository need a change for each path in it.
 func (sc *scanner) mayStayUnexpanded(dir string) bool {
 	u, _ := appfiles.InRepository(dir + "/")
 	switch {
@@ -88,7 +87,8 @@ func (sc *scanner) mayStayUnexpanded(dir string) bool {
 	return !sc.catalog.IgnoresKnown(dir) && sc.allows(missWhole, dir)
 }
 
-// dirMissing notes that a directory is gone, and leaves its contents as they are recorded.
+// dirMissing creates the deletion of dir without expanding it: the paths below it keep their records, and get no
+// changes.
 func (sc *scanner) dirMissing(dir string, trigger changecheck.Trigger) *goneDir {
 	d := sc.goneDirs.byPath[dir]
 	if d == nil {
@@ -100,7 +100,8 @@ func (sc *scanner) dirMissing(dir string, trigger changecheck.Trigger) *goneDir 
 	return d
 }
 
-// observeMovedTree handles the old name of a large directory, whose contents the watcher does not report.
+// observeMovedTree handles the rename of a large directory, for which the watcher reports only the two names and not
+// the contents. If the old name is not a recorded directory that is now missing, it starts a walk of the new name.
 func (sc *scanner) observeMovedTree(m watcher.Rename) {
 	sc.evidence.MissingBelow(m.To)
 	if _, err := sc.root.Lstat(m.From); sc.isAbsent(m.From, err) && sc.catalog.CurrentDisk(m.From).Kind == merkle.Dir {
@@ -110,7 +111,8 @@ func (sc *scanner) observeMovedTree(m watcher.Rename) {
 	}
 }
 
-// movedWithDir returns the missing directory that has taken along what was found at a path, or nil.
+// movedWithDir returns the missing directory that has taken the file at path along in its move, or nil. The file's
+// inode must be recorded at the same place below the directory's old name.
 func (sc *scanner) movedWithDir(path string, info safefs.Info) *goneDir {
 	d := sc.goneDirs.movedAbove(path)
 	if d == nil || sc.catalog.CurrentDisk(d.path+path[len(d.newName):]).Inode != info.Inode {
@@ -119,8 +121,8 @@ func (sc *scanner) movedWithDir(path string, info safefs.Info) *goneDir {
 	return d
 }
 
-// postponeListing keeps a listing from the new name of d for later. It examines the entries that d has not taken along:
-// they may be the new names of other missing paths.
+// postponeListing sets aside a listing from below the new name of d, until d is expanded. It still examines the entries
+// whose inodes have left other paths, because they are the new names of other renames.
 func (sc *scanner) postponeListing(d *goneDir, l listing, examine func(statResult)) {
 	l.unwatched = true
 	d.listings = append(d.listings, l)
@@ -131,7 +133,7 @@ func (sc *scanner) postponeListing(d *goneDir, l listing, examine func(statResul
 	}
 }
 
-// expandDirOfInode expands the missing directory below which an inode is recorded, if there is one.
+// expandDirOfInode expands the missing directory below which inode is recorded, if there is one.
 func (sc *scanner) expandDirOfInode(inode uint64) {
 	g := &sc.goneDirs
 	for _, d := range g.unindexed {
@@ -145,7 +147,8 @@ func (sc *scanner) expandDirOfInode(inode uint64) {
 	sc.expand(g.holders[inode])
 }
 
-// expandDecided expands the missing directories that wait for no move. It reports whether there were any.
+// expandDecided expands the missing directories that can no longer be published as moves. It reports whether there were
+// any.
 func (sc *scanner) expandDecided() bool {
 	return sc.expandAll(func(d *goneDir) bool {
 		if !sc.paths.foundGone(d.path) || !sc.mayStayUnexpanded(d.path) {
@@ -170,8 +173,8 @@ func (sc *scanner) expandAll(chosen func(*goneDir) bool) (expanded bool) {
 	return expanded
 }
 
-// expand finds all that is still recorded below d missing, and examines what was found below its new name. After a move
-// nothing is recorded there. d may be nil, or expanded already.
+// expand creates a deletion for each path that is still recorded below d, and scans the paths that were set aside below
+// its new name. It does nothing if d is nil or was expanded already.
 func (sc *scanner) expand(d *goneDir) {
 	if d == nil || sc.goneDirs.byPath[d.path] != d {
 		return
@@ -193,11 +196,13 @@ func (sc *scanner) expand(d *goneDir) {
 			}
 		}
 		sc.forgetRules(d.path)
+	case d.unreported != "": // no event has reported the paths below it
+		sc.missingRecursively(d.path, changecheck.ByScan)
 	default:
-		sc.missingRecursively(d.path, d.contentsTrigger())
+		sc.missingRecursively(d.path, d.trigger)
 	}
 	var differing []statResult
-	for _, l := range d.listings { // what is missing comes first
+	for _, l := range d.listings { // missing paths come first, because they may have been renamed
 		sc.compare(l, func(s statResult) { differing = append(differing, s) })
 	}
 	for _, s := range differing {

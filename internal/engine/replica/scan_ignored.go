@@ -11,11 +11,13 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// Ignored paths follow one rule: a local change never changes the tree, and a peer's change changes the tree but never
-// the disk. So all trees become equal, whatever each machine ignores, and ignoring a path deletes it nowhere. An entry
-// that is not on disk is fetched once no rule matches it. While a path is ignored, its record has the flag Ignored, so
-// a file that goes missing does not count as deleted. The one exception is mayBeTracked.
-// internal/folder/rules_sticky.go decides when a path stops being ignored.
+// Machines may ignore different paths, and must still reach equal trees without deleting each other's files. So one
+// rule holds at an ignored path: a local change never changes the tree, and a peer's change changes the tree but never
+// the disk (apply_ignored.go, where mayBeTracked is the only exception).
+//
+// The record of an ignored path has the flag Ignored, so a file that goes missing does not count as deleted. If a
+// peer's version has replaced the recorded one in the tree, the record also has the flag Behind. Once no rule matches
+// the path, a missing or outdated file is fetched. internal/folder/rules_sticky.go decides when that is.
 
 // errIgnoredInTheWay reports that an ignored file is at the path of a peer's version.
 var errIgnoredInTheWay = errors.New("an ignored file is in the way, and is never replaced")
@@ -41,8 +43,9 @@ func (sc *scanner) foundIgnored(path string, info safefs.Info, trigger changeche
 	sc.resume(path)
 }
 
-// hidesIgnoredDir reports, also to the user, whether a file has the name of a synced directory that is ignored here.
-// The file cannot be sent: a directory wins a conflict, and this node would not apply that.
+// hidesIgnoredDir reports whether the file at path has the name of a synced directory that is ignored here, and if so
+// reports a problem. The file cannot be published: the directory would win the conflict, and this node would never
+// apply that result.
 func (sc *scanner) hidesIgnoredDir(path string, info safefs.Info) bool {
 	if info.Kind == safefs.Dir || sc.tree.Kind(path) != merkle.Dir || !sc.ignores(path, true) {
 		return false
@@ -51,8 +54,9 @@ func (sc *scanner) hidesIgnoredDir(path string, info safefs.Info) bool {
 	return true
 }
 
-// recordIgnored records a path as ignored. It drops an unpublished change there, and later changes do not count.
-// Beside a rule file that was never readable, they count when that is repaired or deleted.
+// recordIgnored drops any pending change or hold at an ignored path, and sets the flag Ignored in its record. It does
+// not set the flag if the path is ignored only because a rule file was never readable. Local changes then count as soon
+// as that file is repaired or deleted.
 func (sc *scanner) recordIgnored(path string) {
 	sc.sharedMemory.note(path)
 	sc.paths.setChange(path, nil)
@@ -68,7 +72,8 @@ func (sc *scanner) recordIgnored(path string) {
 	}
 }
 
-// missingIgnored handles a missing path that is left out, or is or was ignored. It returns false if this is a deletion.
+// missingIgnored handles a missing path that is no deletion: it is or was ignored or unselected, or has no record. The
+// synced version is fetched if it belongs here. missingIgnored returns false if a user has deleted the path.
 func (sc *scanner) missingIgnored(path string) bool {
 	sc.recheckKeptDir(path)
 	sc.selection.NoteMissing(path)
@@ -81,11 +86,11 @@ func (sc *scanner) missingIgnored(path string) bool {
 		return true
 	}
 	sc.paths.unmark(path, keptNonEmpty)
-	if rec != nil && (rec.Ignored || rec.Behind) { // whoever has removed it has not seen the synced version
+	if rec != nil && (rec.Ignored || rec.Behind) { // the user has not removed the synced version, so this is no deletion
 		sc.dropDisk(path)
 	}
 	if rec == nil || rec.Disk().Kind == 0 {
-		if h := sc.at(path).held; h.fact() == reconcile.Undoing && h.attrs == nil { // it is as it was found
+		if h := sc.at(path).held; h.fact() == reconcile.Undoing && h.attrs == nil { // the deletion that is being undone is no news
 			return true
 		}
 		sc.unchanged(path)
@@ -95,7 +100,8 @@ func (sc *scanner) missingIgnored(path string) bool {
 	return false
 }
 
-// endIgnored records that a path is no longer ignored. It returns true if a newer version is about to replace it.
+// endIgnored clears the flag Ignored of a path that no rule matches any more. It returns true if the file is an
+// unchanged older version. The synced version is then fetched, and the scan of the path ends.
 func (sc *scanner) endIgnored(path string, info safefs.Info) bool {
 	rec := sc.catalog.Record(path)
 	if rec == nil || (!rec.Ignored && !rec.Behind) {
@@ -115,7 +121,7 @@ func (sc *scanner) endIgnored(path string, info safefs.Info) bool {
 	return true
 }
 
-// ignoresChange reports whether what was found at a path is ignored.
+// ignoresChange reports whether the path of c is ignored, as the kind of file that c has found or deletes.
 func (sc *scanner) ignoresChange(c *change) bool {
 	if c.attrs != nil {
 		return sc.ignores(c.path, c.attrs.Kind == merkle.Dir)
@@ -123,9 +129,12 @@ func (sc *scanner) ignoresChange(c *change) bool {
 	return sc.catalog.IgnoresKnown(c.path)
 }
 
-// ignoresPart reports whether a path at or below from is ignored here, or would be after a move to to ("": no move). An
-// operation on the whole subtree is then applied, or announced, path by path. What is not selected under either name
-// can follow a peer's move, but not one made here: no peer may have those files under their new names.
+// ignoresPart reports whether any path at or below from is ignored here, or would be ignored after a move to to. If to
+// is "", there is no move. When it returns true, an operation on the whole subtree must be applied or announced path by
+// path.
+//
+// byPeer says that a peer has made the move. Paths that are unselected under both names can follow a peer's move. They
+// cannot follow a local one, because perhaps no peer has those files under their new names.
 func (sc *scanner) ignoresPart(from, to string, byPeer bool) bool {
 	is := func(path string, isDir bool) bool {
 		if path != from && appfiles.NamesSharedMemory(path) && sc.isLive(appfiles.Named(path).Root) { // it goes with its database

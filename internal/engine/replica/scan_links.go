@@ -10,10 +10,12 @@ import (
 	"resonate/watcher"
 )
 
-// This file finds the other names of a changed file: see package hardlinks.
+// A write through one hard link changes all names of the file, but raises an event for only one. This file extends the
+// scan (scan_path.go) to the other names, and gives all of them one link ID: see package hardlinks.
 
-// joinLinks gives the changes of a file with several names their shared ID, and adds the same change for the other
-// names. One pass over all records per turn finds the names that are not known yet.
+// joinLinks handles the new changes of files with several names. It gives the names of each file one link ID, and
+// copies the change to the names that have none. If a file's other names are not known, one pass over all records finds
+// them by inode.
 func (sc *scanner) joinLinks() {
 	if sc.o.Mode == Receive {
 		return // local hard links are not published
@@ -58,15 +60,16 @@ func (sc *scanner) joinLinks() {
 	}
 }
 
-// readAsRecorded reports whether a hard-linked file was read again and is unchanged. Then no user has made a link: if
-// names of different files share the inode, repairMetadata is about to separate them.
+// readAsRecorded reports whether c only results from reading an unchanged hard-linked file again. No user has made a
+// link then. If names with different link IDs share the inode, repairMetadata is about to separate them.
 func (sc *scanner) readAsRecorded(c *change) bool {
 	mine, disk := sc.tree.Get(c.path), sc.catalog.CurrentDisk(c.path)
 	return mine.Live() && !mine.Link.IsZero() && mine.Content == c.attrs.Content && disk.Inode == c.disk.Inode && disk.Size == c.disk.Size &&
 		disk.MTime == c.disk.MTime && disk.Mode == c.disk.Mode && disk.XattrHash == c.disk.XattrHash && disk.Owner == c.disk.Owner
 }
 
-// joinLink makes paths names of one file. c is a change of that file. The changes in fresh already agree with c.
+// joinLink gives the same link ID and the change c to all paths, which are names of one file. It keeps an ID that one
+// of them has already. The changes in fresh are as new as c, so they get only the ID and the mtime.
 func (sc *scanner) joinLink(c *change, paths []string, fresh map[*change]bool) {
 	var id merkle.Hash
 	for _, path := range paths {
@@ -94,7 +97,8 @@ func (sc *scanner) joinLink(c *change, paths []string, fresh map[*change]bool) {
 	}
 }
 
-// copyChangeTo notes the change c for path, which is another name of the same file.
+// copyChangeTo gives path, another name of c's file, a copy of c with the link ID id. If the copy might be wrong, as
+// when the file has changed again, it scans path instead.
 func (sc *scanner) copyChangeTo(path string, c *change, id merkle.Hash) {
 	info, err := sc.root.Lstat(path)
 	if err != nil || info.Inode != c.disk.Inode || info.MTime != c.disk.MTime || info.Size != c.disk.Size {
@@ -131,7 +135,8 @@ func (sc *scanner) scanOtherNames(path string) {
 	}
 }
 
-// scanRemainingLinks scans the other names of the file that this node has just taken from path.
+// scanRemainingLinks scans the other names of a file that this node has just removed or replaced at path. That has
+// changed their ctime, which must not cause a read.
 func (sc *scanner) scanRemainingLinks(path string) {
 	defer sc.evidence.UseOwn()()
 	sc.scanOtherNames(path)

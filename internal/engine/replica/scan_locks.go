@@ -8,10 +8,11 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// This file finds the renames that a user's lock has to follow.
+// A user's lock on a file must follow the file when it is renamed, even before the rename is published. This file
+// detects those renames by inode during a scan (scan_path.go).
 
-// followLocks is called with each path that is found. It reports a rename that takes a lock along. If the old name is
-// in use again, as after an editor's save, the lock stays there.
+// followLocks calls renamedHere if the file at path has come from a path that a user has locked. If the old name exists
+// again, as after an editor's save, the lock stays there.
 func (sc *scanner) followLocks(path string, info safefs.Info) {
 	if !sc.own.Any() || sc.renamedHere == nil {
 		return
@@ -24,19 +25,21 @@ func (sc *scanner) followLocks(path string, info safefs.Info) {
 	sc.noteSeen(path, info)
 }
 
-// noteSeen remembers what is at a path, so that a lock can follow it before it has a record.
+// noteSeen remembers the inode at path, so that a lock can follow a file that has no record yet.
 func (sc *scanner) noteSeen(path string, info safefs.Info) {
 	seen := folder.DiskOf(info)
 	seen.CTime = info.CTime
 	sc.own.Saw(path, seen)
 }
 
-// isRenamed reports whether nothing is at from, and what was there is at to. Its content may have changed since.
+// isRenamed reports whether from is gone, and the file that was describes is now at to. Its content may have changed
+// since.
 func (sc *scanner) isRenamed(from, to string, was index.Disk) bool {
 	return sc.matchRenamed(from, to, was) != samefile.No
 }
 
-// matchRenamed is isRenamed with its certainty. Maybe is left only for what looks as it did at from.
+// matchRenamed is like isRenamed, but returns how certain the match is. If the disk cannot prove that it is the same
+// file, the result is Maybe only if the file looks as it did at from, and otherwise No.
 func (sc *scanner) matchRenamed(from, to string, was index.Disk) samefile.Match {
 	if _, err := sc.root.Lstat(from); !folder.Absent(err) {
 		return samefile.No
@@ -56,9 +59,11 @@ func (sc *scanner) matchRenamed(from, to string, was index.Disk) samefile.Match 
 	return samefile.No
 }
 
-// hasChildOf reports whether the directory at to holds something that was recorded in from. A new directory may reuse
-// the inode of a removed one. For other kinds, size and mtime have already ruled that out. An empty one loses nothing
-// by it, nor does one whose entries are all unstorable.
+// hasChildOf reports whether the directory at to contains an inode that is recorded in from. That tells a renamed
+// directory from a new one that has reused the inode of a removed one.
+//
+// It also returns true where no check is needed: for other kinds, whose size and mtime have ruled out a reuse, and for
+// a directory that is empty or has only unstorable entries, where a wrong match does no harm.
 func (sc *scanner) hasChildOf(from, to string, kind merkle.Kind) bool {
 	if kind != merkle.Dir || !sc.tree.HasLive(from) {
 		return true

@@ -15,9 +15,11 @@ import (
 	"resonate/watcher"
 )
 
-// An event of a path, an event of a directory above it, or a scan shows that a known path is gone.
+// This file handles the paths that a scan (scan_path.go) finds missing. A path's own event may show that, or an event
+// of a directory above it, or a walk. Each missing path gets a deletion, unless it is ignored (scan_ignored.go) or its
+// directory may have been moved as a whole (scan_gonedirs.go).
 
-// foundMissing notes that path, and all below it, is gone.
+// foundMissing handles a path that is gone, with everything below it.
 func (sc *scanner) foundMissing(path string, trigger changecheck.Trigger) {
 	if !sc.evidence.InUse() {
 		trigger = sc.indirectTrigger(path, trigger)
@@ -26,7 +28,7 @@ func (sc *scanner) foundMissing(path string, trigger changecheck.Trigger) {
 		d.findings = append(d.findings, sc.findingAt(path, trigger))
 	}
 	isNews := sc.catalog.CurrentDisk(path).Kind == merkle.Dir && sc.tree.HasLive(path) && !sc.paths.foundGone(path)
-	ctimesSuffice := sc.ctimesShowWrites() || !sc.catalog.Scanned() // the first scan has nothing else
+	ctimesSuffice := sc.ctimesShowWrites() || !sc.catalog.Scanned() // the first scan has only ctimes to go by
 	if sc.goneDirs.byPath[path] != nil || isNews && ctimesSuffice && sc.mayStayUnexpanded(path) {
 		sc.dirMissing(path, trigger)
 	} else {
@@ -34,7 +36,7 @@ func (sc *scanner) foundMissing(path string, trigger changecheck.Trigger) {
 	}
 }
 
-// missingRecursively is foundMissing with a change for each path.
+// missingRecursively creates a deletion for path, and one for each known path below it.
 func (sc *scanner) missingRecursively(path string, trigger changecheck.Trigger) {
 	sc.foundMissingBelow(path, trigger)
 	sc.missing(path, trigger)
@@ -49,12 +51,13 @@ func (sc *scanner) forgetRules(path string) {
 	}
 }
 
+// foundMissingBelow creates a deletion for each known path below path.
 func (sc *scanner) foundMissingBelow(path string, trigger changecheck.Trigger) {
 	missing := sc.missing
 	if sc.ctimesShowWrites() {
 		missing = sc.missingWithTree
 	}
-	for below := range sc.tree.PathsBelow(path) { // All would decode each note, in each scan
+	for below := range sc.tree.PathsBelow(path) { // tree.All would decode every move note in every scan
 		if longGone := sc.tree.Kind(below) == merkle.Tombstone && !sc.catalog.HasLooseRecord(below) && sc.at(below).facts == 0; longGone {
 			continue
 		}
@@ -64,8 +67,9 @@ func (sc *scanner) foundMissingBelow(path string, trigger changecheck.Trigger) {
 	}
 }
 
-// missingWithTree is missing for a path in a directory that is gone. The move of a directory leaves the ctimes of
-// its files as they are. So these show a write whose event was lost, and the other files need not be read again.
+// missingWithTree calls missing for a path whose directory is gone. If the directory was moved, the file need not be
+// read under its new name: a move leaves the ctimes of the files in it unchanged, so the ctime still shows any write
+// whose event was lost.
 func (sc *scanner) missingWithTree(path string, trigger changecheck.Trigger) {
 	if !sc.tick.ReadInTick(sc.catalog.LastDisk(path)) {
 		defer sc.evidence.Use(func(string) watcher.Change { return watcher.Names })()
@@ -76,6 +80,7 @@ func (sc *scanner) missingWithTree(path string, trigger changecheck.Trigger) {
 	}
 }
 
+// missing creates the deletion of one path, unless the path is ignored, has no record, or has come back.
 func (sc *scanner) missing(path string, trigger changecheck.Trigger) {
 	if dir := dirOf(path); sc.catalog.HasRules(path) && sc.refreshRules(dir) {
 		return
@@ -97,7 +102,8 @@ func (sc *scanner) missing(path string, trigger changecheck.Trigger) {
 	sc.changed(&change{path: path, trigger: trigger, awaitedScans: sc.scansToAwait()})
 }
 
-// foundGoneIn finds the known paths in a directory that are gone. New ones have their own events.
+// foundGoneIn lists dir, and handles the recorded paths in it that are gone. It does not look for new paths, which have
+// their own events.
 func (sc *scanner) foundGoneIn(dir string, trigger changecheck.Trigger) {
 	if !hasEntriesIn(sc.tree, dir) {
 		return
@@ -143,7 +149,8 @@ func (sc *scanner) lostDirs() lostDirs {
 	return lostDirs{sc, make(map[string]string), make(map[string]bool)}
 }
 
-// above returns the top-most directory above a path that is gone; "": all are there, or it is not known.
+// above returns the topmost missing directory above path. It returns "" if all of them exist, or if that cannot be
+// known because the disk ignores case.
 func (l lostDirs) above(path string) string {
 	dir := dirOf(path)
 	if dir == "" || l.sc.unstorable.Folds() {
@@ -161,23 +168,26 @@ func (l lostDirs) above(path string) string {
 	return top
 }
 
-// scanAbove reports whether path is gone with a directory above it. It scans that directory the first time.
+// scanAbove scans the topmost missing directory above path, if there is one. It reports whether path has a deletion
+// afterwards, and so needs no scan of its own.
 func (l lostDirs) scanAbove(path string) bool {
 	top := l.above(path)
 	if top == "" || folder.IsOurs(path) {
 		return false
 	}
-	// Only once: what this node removed itself, or holds, is no change on a second scan either.
+	// One scan is enough. If it finds no change, because this node removed the directory or holds its deletion, a
+	// second scan would find none either.
 	if !l.seen[top] && !l.sc.paths.foundGone(top) {
 		l.sc.scanPath(top, changecheck.ByEvent)
 	}
-	l.sc.expand(l.sc.goneDirs.byPath[top]) // something has happened in it
+	l.sc.expand(l.sc.goneDirs.byPath[top]) // an event below it shows that it has not just moved
 	l.seen[top] = true
 	return l.sc.paths.foundGone(path)
 }
 
-// scanAbovePairs scans the directories of the new pairs whose old directory is gone, before any event has said so. A
-// peer's version can lead to such a file first, which would then be moved out of its renamed directory by itself.
+// scanAbovePairs looks for undecided renames whose old directory is gone, although no event has reported that yet, and
+// scans the old and the new directory. A peer's version can lead to the scan of one file in a renamed directory before
+// the event arrives. That file would otherwise be published as a move of its own.
 func (l lostDirs) scanAbovePairs() {
 	sc := l.sc
 	for _, p := range sc.renames.Pairs() {
@@ -192,8 +202,8 @@ func (l lostDirs) scanAbovePairs() {
 	}
 }
 
-// scanHeld finds the held paths that are gone. A full scan misses them, because they have no record. It also
-// finds the files of a missing disk that are back: the scan skips those, because they match their records.
+// scanHeld scans the held paths below dir whose changes a walk cannot see. A held new file that is gone is neither
+// listed nor recorded. A file of a missing disk that is back matches its record.
 func (sc *scanner) scanHeld(dir string) {
 	covers := folder.Below(dir)
 	for path, h := range sc.paths.holds() {

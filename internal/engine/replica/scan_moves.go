@@ -18,14 +18,19 @@ import (
 	"resonate/watcher"
 )
 
-// This file reports to the matcher which inodes have left their paths, and where they are now. publish_match.go acts on
-// its pairs. Until then, a name that a move may explain gets a provisional change, and its file is not read.
+// To the scan (scan_path.go), a rename looks like a missing path and a new one. This file tells the matcher of package
+// renames which inodes have left their recorded paths, and where they have turned up. The matcher pairs the names, and
+// publish_match.go decides how each pair is published.
+//
+// Until then the new name has a provisional change. That is a placeholder which is never published, and which keeps the
+// file from being read. After the decision the path is scanned again. If the move was published, the file then matches
+// its moved record.
 
-// A finding is a path that is scanned later, with what was known of it when it was found.
+// A finding is a postponed scan of a path. It keeps the trigger and the evidence from the time when the path was found.
 type finding struct {
 	path    string
 	trigger changecheck.Trigger
-	most    watcher.Change // that events have shown; 0: neither an event nor a listing has led to it
+	most    watcher.Change // the largest change that may have happened; 0: no evidence was in use
 }
 
 func (sc *scanner) findingAt(path string, trigger changecheck.Trigger) finding {
@@ -36,7 +41,7 @@ func (sc *scanner) findingAt(path string, trigger changecheck.Trigger) finding {
 	return f
 }
 
-// scanFinding scans the path of a finding.
+// scanFinding runs the postponed scan f, with its original evidence.
 func (sc *scanner) scanFinding(f finding) {
 	if f.most != 0 {
 		defer sc.evidence.Use(func(string) watcher.Change { return f.most })()
@@ -44,7 +49,8 @@ func (sc *scanner) scanFinding(f finding) {
 	sc.scanPath(f.path, f.trigger)
 }
 
-// noteMissing notes that a recorded path is gone. Its inode may turn up elsewhere.
+// noteMissing registers the inode of a recorded path that is gone as a possible source of a rename. If the file may
+// have been written to before it left, it must be read under its new name.
 func (sc *scanner) noteMissing(path string) {
 	rec := sc.catalog.Record(path)
 	sc.renames.Left(path, rec.Disk(), false)
@@ -58,7 +64,8 @@ func (sc *scanner) noteMissing(path string) {
 	}
 }
 
-// noteReplaced notes that what is recorded at a path has made way for info, if it has. It may turn up elsewhere.
+// noteReplaced checks whether path has another inode than its record. If so, it registers the old inode as a possible
+// source of a rename.
 func (sc *scanner) noteReplaced(path string, info safefs.Info) {
 	switch recorded := sc.catalog.LastDisk(path); {
 	case recorded.Inode == info.Inode:
@@ -70,15 +77,17 @@ func (sc *scanner) noteReplaced(path string, info safefs.Info) {
 	}
 }
 
-// replacesDir reports whether info is in the place of a recorded directory whose move could still be published.
+// replacesDir reports whether path is recorded as a directory with contents but now has another inode, and the old
+// directory could still be published as a move.
 func (sc *scanner) replacesDir(path string, info safefs.Info) bool {
 	recorded := sc.catalog.CurrentDisk(path)
 	replaced := folder.KindOf(info.Kind) != 0 && recorded.Kind == merkle.Dir && recorded.Inode != info.Inode
 	return replaced && sc.folder.Volume.StableIDs() && sc.tree.HasLive(path) && sc.allows(moveFromUsedName, path)
 }
 
-// noteLaterDir notes that a directory has taken the name of the recorded one, if events show that, or if the recorded
-// one was found elsewhere. Other new inodes may come from a restored backup.
+// noteLaterDir adds path to laterDirs if a user has put another directory in the place of the recorded one, so that
+// publishLaterDirs publishes its creation. A new inode alone does not prove that, because a restored backup has new
+// inodes too. An event must have reported the path, or the recorded directory must have turned up elsewhere.
 func (sc *scanner) noteLaterDir(path string, info safefs.Info, trigger changecheck.Trigger) {
 	recorded := sc.catalog.CurrentDisk(path)
 	if info.Kind != safefs.Dir || recorded.Kind != merkle.Dir || recorded.Inode == 0 || !sc.folder.Volume.StableIDs() || sc.o.Mode == Receive {
@@ -95,21 +104,21 @@ func (sc *scanner) noteLaterDir(path string, info safefs.Info, trigger changeche
 	}
 }
 
-// savedOver reports whether the last event of a known path is that a program gave its name to a file, as editors do.
-// The recorded file had left by then, so no later event can show where it went. This spares a save the wait for more
-// events. The event must not be that of this node's own swap, of which a coarse clock keeps no note.
+// savedOver reports whether a program has just given the known name path to a new file, as editors do when they save.
+// The recorded file had left by then, so no later event can show it under another name, and the save need not wait for
+// more events. With a coarse clock it returns false, because the event could be that of this node's own swap.
 func (sc *scanner) savedOver(path string, b watcher.Batch) bool {
 	return sc.replacedByProgram(path, b) && !sc.tick.IsCoarse()
 }
 
-// replacedByProgram reports whether the last event of a known path gave its name to a file that this node does not
-// remember putting there.
+// replacedByProgram reports whether the last event of a recorded path in b has created the name, and this node has not
+// put the file there itself.
 func (sc *scanner) replacedByProgram(path string, b watcher.Batch) bool {
 	return b.Created(path) && sc.catalog.Record(path) != nil && !sc.ownWrites.Remembers(path)
 }
 
-// hasLeft reports whether an inode has left its recorded path. If it was in a missing directory, it has not simply gone
-// with that, which is therefore expanded.
+// hasLeft reports whether an inode that was found at some path has left its recorded path. If it is recorded below a
+// missing directory, it has moved separately from that directory, so hasLeft expands the directory first.
 func (sc *scanner) hasLeft(inode uint64) bool {
 	if !sc.renames.HasLeft(inode) {
 		sc.expandDirOfInode(inode)
@@ -117,7 +126,8 @@ func (sc *scanner) hasLeft(inode uint64) bool {
 	return sc.renames.HasLeft(inode)
 }
 
-// noteNewName reports what is at a path to the matcher, if its inode has left another one.
+// noteNewName tells the matcher that path is a new name of the file now, if its inode has left another path. Otherwise
+// the matcher forgets any earlier file at path.
 func (sc *scanner) noteNewName(path string, now index.Disk) {
 	if !sc.hasLeft(now.Inode) {
 		sc.renames.Gone(path)
@@ -127,7 +137,8 @@ func (sc *scanner) noteNewName(path string, now index.Disk) {
 	sc.renames.Found(path, samefile.Observation{Disk: now, Born: born})
 }
 
-// noteEarlierNames is noteNewName for the unpublished paths that were found before their inodes were missed.
+// noteEarlierNames calls noteNewName for the unpublished paths that were found before their old names were found
+// missing.
 func (sc *scanner) noteEarlierNames() {
 	note := func(path string, now index.Disk) {
 		if !sc.renames.Knows(path, now) {
@@ -152,7 +163,8 @@ func (sc *scanner) noteEarlierNames() {
 	}
 }
 
-// mayBeMove reports whether a move may explain all that has changed at a path.
+// mayBeMove reports whether a rename may explain the whole difference between path and its record, so that a
+// provisional change is enough.
 func (sc *scanner) mayBeMove(path string, info safefs.Info) bool {
 	if sc.replacesDir(path, info) {
 		return sc.renames.IsSought(sc.catalog.CurrentDisk(path).Inode)
@@ -167,7 +179,7 @@ func (sc *scanner) mayBeMove(path string, info safefs.Info) bool {
 	return !at.is(changedHere)
 }
 
-// changedProvisionally gives such a path a provisional change.
+// changedProvisionally gives path a provisional change. The caller has checked mayBeMove.
 func (sc *scanner) changedProvisionally(path string, info safefs.Info, trigger changecheck.Trigger) {
 	f, attrs := sc.findingAt(path, trigger), merkle.Attributes{Kind: folder.KindOf(info.Kind), Mode: info.Mode}
 	if at := sc.at(path); at.is(provisional) {
@@ -185,20 +197,22 @@ func (sc *scanner) changedProvisionally(path string, info safefs.Info, trigger c
 	sc.paths.setChange(path, &change{path: path, attrs: &attrs, disk: folder.DiskOf(info), ctime: info.CTime, trigger: f.trigger, provisional: &f})
 }
 
-// A replacedDir is a path at which another directory has taken the place of one that is gone, and not just renamed.
+// A replacedDir is a path whose recorded directory was deleted, not renamed, and where another directory is now.
 type replacedDir struct {
 	path  string
 	found time.Time
 }
 
-// inReplacedDir reports whether a path is in such a directory. All changes there are published as one batch.
+// inReplacedDir reports whether path is in a directory that was replaced within the last maxSetWait. All changes there
+// are published as one batch.
 func (sc *scanner) inReplacedDir(path string) bool {
 	return slices.ContainsFunc(sc.replacedDirs, func(d replacedDir) bool {
 		return time.Since(d.found) <= maxSetWait && folder.Below(d.path)(path)
 	})
 }
 
-// scanProvisional scans the paths again whose provisional changes wait for no move. It reports whether there were any.
+// scanProvisional drops the provisional changes that no move can explain any more, and scans their paths again. It
+// reports whether there were any.
 func (sc *scanner) scanProvisional() (scanned bool) {
 	for _, path := range sc.paths.sorted(provisional) {
 		if !sc.at(path).is(provisional) {
@@ -228,12 +242,14 @@ func (sc *scanner) dropAndRescan(c *change) {
 	sc.resume(c.path)
 }
 
-// awaitsEvents reports whether events may yet show the file that has left a path under another name.
+// awaitsEvents reports whether the recorded inode of path has left, and a later event may still show its new name.
 func (sc *scanner) awaitsEvents(path string) bool {
 	return !sc.renames.IsEmpty() && sc.renames.Unexplained(sc.catalog.CurrentDisk(path).Inode)
 }
 
-// scanAfterMoves examines again what was found at the names of moves that have ended, as one operation or not.
+// scanAfterMoves updates the changes at and below both names of the renames that were just decided. After a move that
+// was published as one operation, their paths are scanned again, because the records have moved. After any other, the
+// changes remain, and are published as deletions and new files.
 func (sc *scanner) scanAfterMoves(ended []*renames.Pair) {
 	published, split := make(map[string]*renames.Pair), make(map[string]*renames.Pair)
 	for _, m := range ended {

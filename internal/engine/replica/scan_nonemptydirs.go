@@ -5,9 +5,11 @@ import (
 	"resonate/merkle"
 )
 
-// This file notices when a directory that was left behind may be removable: see apply_nonemptydirs.go.
+// A directory that a peer has deleted is kept while it contains files that are not synced (apply_nonemptydirs.go). This
+// file notices when those may be gone, and has the deletion retried.
 
-// recheckKeptDir notes that path is gone. If its directory was left behind, that may be removable now.
+// recheckKeptDir is called when path is gone. If its directory was kept after a peer's deletion, that deletion is
+// retried.
 func (sc *scanner) recheckKeptDir(path string) {
 	if dir := dirOf(path); sc.at(dir).is(keptNonEmpty) {
 		sc.paths.mark(dir, deletePending)
@@ -15,7 +17,7 @@ func (sc *scanner) recheckKeptDir(path string) {
 	}
 }
 
-// retryLeftBehind retries the deletion of the directories that were left behind: their contents may be gone.
+// retryLeftBehind retries the deletion of all kept directories, because their contents may have gone without an event.
 func (sc *scanner) retryLeftBehind() {
 	for dir := range sc.paths.with(keptNonEmpty) {
 		if sc.catalog.Record(dir) == nil || sc.catalog.CurrentDisk(dir).Kind != merkle.Dir || sc.tree.Get(dir).Live() {
@@ -26,7 +28,8 @@ func (sc *scanner) retryLeftBehind() {
 	}
 }
 
-// clearKeptDir notes that a directory that was left behind is gone or live again. Its rule file is no longer ignored.
+// clearKeptDir clears the flag keptNonEmpty and the problem of a directory that is gone or live again. It schedules a
+// scan of the directory's rule file, which was ignored while the directory was kept.
 func (sc *scanner) clearKeptDir(dir string) {
 	if !sc.at(dir).is(keptNonEmpty) {
 		return

@@ -14,8 +14,12 @@ import (
 	"resonate/watcher"
 )
 
-// unfinishedFiles keeps the scan from finding a change in a file that waits for its close: see inuse.Unfinished. Such a
-// file is no work in progress, so nothing else waits for it. Whoever needs it asks for it.
+// Half of an archive or a video is of no use to a peer. So a new or rewritten file that is still open for writing may
+// be unfinished, and then gets no change until it is closed. inuse.Unfinished has the rules, and this file applies them
+// to the reads of scan_read.go.
+
+// unfinishedFiles tracks the files that wait for their close. They do not count as work in progress, so nothing else
+// waits for them. A caller that needs one has it sent as it is (sendFor).
 type unfinishedFiles struct {
 	*inuse.Unfinished
 	sc *scanner
@@ -24,7 +28,7 @@ type unfinishedFiles struct {
 	unsent  deletionorder.Unsent
 }
 
-// observe notes the files that a batch of events shows to be finished.
+// observe marks the files as finished that a batch of events shows to be closed or renamed.
 func (u *unfinishedFiles) observe(b watcher.Batch) {
 	now := time.Now()
 	for _, path := range b.Closed {
@@ -36,8 +40,9 @@ func (u *unfinishedFiles) observe(b watcher.Batch) {
 	}
 }
 
-// mayWait reports whether a file is of a kind that waits: rules, and the lock file of an editor, are of use while
-// they are open. If a peer's version, a hold or a pass needs the change, it lets the next version pass.
+// mayWait reports whether the file at path is of a kind that waits for its close. Rule files and editors' lock files do
+// not, because they matter while they are open. If an incoming version, a hold or a pass needs the change now, mayWait
+// also releases the file's present content for sending.
 func (u *unfinishedFiles) mayWait(path string) bool {
 	if u.sc.at(path).is(inbound|onHold|onHoldBefore) || u.sc.endsSoon() {
 		u.Send(path, time.Now())
@@ -45,12 +50,13 @@ func (u *unfinishedFiles) mayWait(path string) bool {
 	return !u.sc.catalog.HasRules(path) && editors.DocumentOf(path) == ""
 }
 
-// skips reports whether a file need not be read, because it still waits.
+// skips reports whether a file need not be read, because it is known to be unfinished and still has to wait.
 func (u *unfinishedFiles) skips(path string, info safefs.Info) bool {
 	return u.Has(path) && u.mayWait(path) && u.StillWaits(path, info, time.Now())
 }
 
-// withholds reports whether a file that was read has to wait. An earlier change of it is then out of date.
+// withholds reports whether a file that was just read is unfinished. If so, it drops any earlier change of the file,
+// which is out of date.
 func (u *unfinishedFiles) withholds(res *reader.Result) bool {
 	sc, path, info := u.sc, res.Path, res.Info
 	recorded, synced := sc.catalog.CurrentDisk(path), sc.tree.Get(path)
@@ -77,7 +83,8 @@ func (u *unfinishedFiles) withholds(res *reader.Result) bool {
 	return true
 }
 
-// found is called with the change that a read has found. It notes whether that only extends a part of the file.
+// found is called with the change that a read has found. open says whether the file was open for writing. It sets
+// c.extends if the synced version was itself read during the writing, and c only appends to it.
 func (u *unfinishedFiles) found(c *change, open bool) {
 	u.NoteSent(c.path)
 	last, wasOpen := u.partial[c.path]
@@ -90,7 +97,8 @@ func (u *unfinishedFiles) found(c *change, open bool) {
 	}
 }
 
-// sendFor has the waiting files sent that w covers, each once.
+// sendFor releases the unfinished files that the waiter w covers, and schedules their scan. It does so once for each
+// file, so that a program that keeps writing cannot prolong the wait.
 func (u *unfinishedFiles) sendFor(w *waiter) {
 	for _, path := range u.Waiting() {
 		if w.covers(path) && !w.sent[path] {
@@ -109,13 +117,14 @@ func (u *unfinishedFiles) stillOpen() []string {
 	return append(u.sc.watcher.Settling(), u.Waiting()...)
 }
 
-// isSent reports whether the peers know more of a path than that it is an empty file.
+// isSent reports whether the tree has a directory or some content at path, and not just an empty file.
 func (u *unfinishedFiles) isSent(path string) bool {
 	e := u.sc.tree.Get(path)
 	return e.Live() && (e.Size > 0 || e.IsDir())
 }
 
-// prioritizeDeletions lets the deletions that w covers go ahead of the open files, unless w has those sent.
+// prioritizeDeletions lets the deletions that w covers stop waiting for new files that are still open. It does nothing
+// if w has all those files sent anyway.
 func (u *unfinishedFiles) prioritizeDeletions(w *waiter) {
 	staysOpen := func(path string) bool { return !w.needsUnfinished() || !w.covers(path) }
 	if !slices.ContainsFunc(u.stillOpen(), staysOpen) {
@@ -129,7 +138,7 @@ func (u *unfinishedFiles) prioritizeDeletions(w *waiter) {
 	}
 }
 
-// rescanClosed has the files scanned that were closed without an event.
+// rescanClosed schedules a scan of the unfinished files whose wait has ended without an event.
 func (u *unfinishedFiles) rescanClosed(now time.Time) {
 	over, next := u.ReleaseFinished(now, func(path string) bool { return u.sc.at(path).is(beingRead | mustScan) })
 	for _, path := range over {

@@ -12,12 +12,33 @@ import (
 	"resonate/watcher"
 )
 
+// Every local change must be found, without reading files that have not changed. Events cannot be trusted for that:
+// they come late, can be lost, and are also raised by the node's own writes. So an event only names a path to look at,
+// and so do a walk (scan_walk.go) and another part's mark. Whatever has named the path is its trigger.
+//
+// To scan a path means to stat it, and to compare the result with its record. The outcomes are:
+//
+//	unchanged  It matches the record. Any pending change or hold is dropped (scan_file.go).
+//	ignored    It is left alone (scan_ignored.go).
+//	missing    It gets a change without attributes, which is a deletion (scan_missing.go).
+//	moved      Its inode is recorded elsewhere, so it waits for the decision on a rename (scan_moves.go).
+//	changed    It gets a change. A file whose content may differ is read by a worker first (scan_read.go).
+//
+// The scanner's evidence says what the events in hand prove, for example that a file was only renamed and need not be
+// read: see package changecheck. New changes go on to approvals.go.
+//
+// These invariants hold:
+//
+//   - A path may be scanned at any time, and as often as needed, because only the disk and the record decide.
+//   - Within a batch or a listing, ignore rules come first, so that no path is judged by old rules. Missing paths
+//     come next, so that a new name can be paired with its old one.
+
 // observe handles a batch of events from the watcher.
 func (sc *scanner) observe(b watcher.Batch) {
 	sc.reports++
 	sc.unfinished.observe(b)
-	sc.scanClosed()                // before events report that only the mtime has changed
-	for _, path := range b.Paths { // rules first: they count for whatever else has changed
+	sc.scanClosed()                // first, because the events may claim that only the mtime has changed
+	for _, path := range b.Paths { // rules first, because they apply to the other paths of the batch
 		if dir, affects := sc.rules.DependOn(path); affects && (dir == "" || sc.folder.DiskAt(dir).Kind == merkle.Dir) {
 			sc.refreshRules(dir)
 		}
@@ -118,7 +139,7 @@ func (sc *scanner) scanPath(path string, trigger changecheck.Trigger) {
 	}
 }
 
-// found is scanPath for a path that exists and has been statted.
+// found continues the scan of a path that exists, and whose stat is info.
 func (sc *scanner) found(path string, info safefs.Info, trigger changecheck.Trigger) {
 	if d := sc.movedWithDir(path, info); d != nil {
 		d.findings = append(d.findings, sc.findingAt(path, trigger))
@@ -166,7 +187,7 @@ func (sc *scanner) found(path string, info safefs.Info, trigger changecheck.Trig
 	switch info.Kind {
 	case safefs.Dir:
 		if trigger == changecheck.ByEvent && sc.evidence.MostAt(path) != watcher.Attributes && !sc.paths.asStaged(path, info) {
-			sc.foundGoneIn(path, changecheck.ByEvent) // it was not watched until now, or is another directory than before
+			sc.foundGoneIn(path, changecheck.ByEvent) // it may be newly watched, or replaced, so events may be missing
 		}
 		if sc.unreadable(path) {
 			sc.startScan(path, false) // perhaps it can be listed by now

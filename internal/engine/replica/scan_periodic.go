@@ -12,13 +12,17 @@ import (
 	"resonate/watcher"
 )
 
-// Some writes raise no event: those through a memory map, into a mounted image, through a hard link outside the folder,
-// or by another client of a network file system. The first two raise one when the file is closed. To catch the others,
-// and writes before the close, a wait first compares the disk by stat.
+// This file reads files again when neither an event nor a stat (scan_path.go) can be trusted to show a write.
 //
-// Stat misses some writes through a memory map. The kernel sets the times when a page is first written to, and not
-// again until it has written that page to disk. So a file that was read while open for writing is read again when it is
-// closed.
+// Some writes raise no event: those through a memory map, into a mounted image, through a hard link outside the folder,
+// or by another client of a network file system. The first two raise one when the file is closed. Walks find the
+// others, and resonate wait begins with one. A stat can miss a write too, so these files are read again:
+//
+//   - A file that was read while it was open for writing, once it is closed. For a memory map, the kernel sets
+//     the times when a page is first written to, and not again until it has written that page to disk.
+//   - A file that was read in the same tick of a coarse clock in which it changed.
+//   - A file that a power loss may have changed: see package reread.
+//   - A file that changed during its read.
 
 // firstListsAfter reports whether the first scan has begun to list the folder after t, or has yet to begin.
 func (sc *scanner) firstListsAfter(t time.Time) bool {
@@ -26,11 +30,12 @@ func (sc *scanner) firstListsAfter(t time.Time) bool {
 	return listed == 0 || t.UnixNano() < listed
 }
 
-// eventLag is how long a closed file waits for its event if a peer's mount depends on the order of changes. Closes are
-// reported apart from the other events, and may be ahead of those of earlier changes.
+// eventLag is how long the read of a closed file waits for the file's event, if a peer's mount depends on the order of
+// changes. The watcher reports closes separately, so a close can overtake the events of earlier changes.
 const eventLag = 250 * time.Millisecond
 
-// scanClosed checks the files that writers have closed. Other events have caused most of them to be read already.
+// scanClosed checks the files that writers have closed since the last call. Most of them have been read already,
+// because of other events.
 func (sc *scanner) scanClosed() {
 	for _, path := range sc.watcher.Closed() {
 		sc.unfinished.NoteFinished(path, time.Now())
@@ -47,8 +52,9 @@ func (sc *scanner) scanClosed() {
 	}
 }
 
-// scanWritten scans a path that may have been written to. Coarse times do not show a write. The file is read like any
-// other change, unless it is damaged: a program that closes a file need not have written to it.
+// scanWritten scans a file that a writer has closed. With a coarse clock the file is always read, because its times may
+// not show a write. Otherwise a file that is known to be damaged gets the trigger ByScan: the program need not have
+// written to it, and the damage must not be published as an edit.
 func (sc *scanner) scanWritten(path string) {
 	if sc.tick.IsCoarse() {
 		defer sc.evidence.Use(func(string) watcher.Change { return watcher.Content })()
@@ -66,7 +72,8 @@ func (sc *scanner) beingRead(path string, info safefs.Info) bool {
 	return h != nil && h.info == info && !sc.tick.IsCoarse()
 }
 
-// unchangedSinceFound reports whether a file is unchanged since it was found. It may still be being read, or wait to be published.
+// unchangedSinceFound reports whether info matches the latest that is known of a file: its read in progress, its
+// pending change, or its record.
 func (sc *scanner) unchangedSinceFound(path string, info safefs.Info) bool {
 	c, rec := sc.at(path).change, sc.catalog.Record(path)
 	var d index.Disk
@@ -81,7 +88,8 @@ func (sc *scanner) unchangedSinceFound(path string, info safefs.Info) bool {
 	return sc.verdict(d, info, changecheck.Evidence{Writes: changecheck.SuspectedIf(sc.tick.IsCoarse())}).SameContentAndMode()
 }
 
-// noteOpen notes whether somebody had a file open for writing when it was read.
+// noteOpen records whether a program had a file open for writing when it was read. If it is a rule file, the rules are
+// refreshed.
 func (sc *scanner) noteOpen(path string, open bool) {
 	sc.paths.note(path, openForWriting, open)
 	if sc.catalog.HasRules(path) {
@@ -108,8 +116,9 @@ func (sc *scanner) readOnceMore(path string, d index.Disk) {
 	sc.reread.AfterTick(path, time.Unix(0, max(d.CTime, d.Checked)).Add(time.Duration(sc.tick)))
 }
 
-// readAgain reads the files whose time has come: see package reread. Those of a tick wait until nothing else is to be
-// done. Those of a failed sync wait for the next commit: see rereadSuspects.
+// readAgain starts the repeated reads that are due: those that readOnceMore has scheduled, once nothing is being hashed
+// or received; those of files whose rest has ended; and the next batch after an unclean boot. rereadSuspects handles
+// the files of a failed sync.
 func (sc *scanner) readAgain(now time.Time) {
 	for path, due := range sc.reread.Due() {
 		if wait := due.Sub(now); wait > 0 {
@@ -133,16 +142,18 @@ func (sc *scanner) readAgain(now time.Time) {
 	}
 }
 
-// readAheadOfBacklog has a file read now if it is queued since an unclean boot, because something depends on it.
+// readAheadOfBacklog moves a file to the front of the background reread that follows an unclean boot, because something
+// depends on its content now. It does nothing if the file is not waiting for that reread.
 func (sc *scanner) readAheadOfBacklog(path string) {
 	if sc.reread.Has(path, reread.Boot) {
 		sc.reread.Remove(path, reread.Boot)
-		sc.catalog.CommitLater() // the position
+		sc.catalog.CommitLater() // to store the progress of the reread
 		sc.markForReading(path)
 	}
 }
 
-// markForReading has the scan read a synced file. Its record says so, and a restart does not skip it.
+// markForReading schedules a read of a synced file, even if its stat is unchanged. The request is stored in the record,
+// so it survives a restart.
 func (sc *scanner) markForReading(path string) {
 	if sc.catalog.Record(path).HoldsSyncedFile() {
 		sc.forceRehash(path)
@@ -151,7 +162,8 @@ func (sc *scanner) markForReading(path string) {
 	}
 }
 
-// readAgainNow reads at once the covered files that readOnceMore has noted, for a caller that needs all changes.
+// readAgainNow starts the reads that readOnceMore has scheduled for the paths that covers matches, without waiting for
+// their time. It serves callers that need all changes now.
 func (sc *scanner) readAgainNow(covers func(path string) bool) {
 	for path := range sc.reread.Due() {
 		if info, err := sc.root.Lstat(path); err == nil && info.Kind == safefs.File && covers(path) {
@@ -161,19 +173,21 @@ func (sc *scanner) readAgainNow(covers func(path string) bool) {
 }
 
 // A file that a program writes all the time, such as a download or the disk of a virtual machine, changes during every
-// read. After a long read such a file rests, and keeps its hashState. The node reads it again later, or as soon as an
-// event finds it without a writer, or a caller waits for it. All other work goes on meanwhile.
+// read. So after a long read that has failed in this way, the next one is delayed: the file rests. It keeps its
+// hashState, and has the flag unsteady. The rest ends early if an event finds the file without a writer, or if a caller
+// waits for it. All other work goes on meanwhile.
 
 const (
-	shortRead     = 50 * time.Millisecond  // after which a file is read again at once
-	restFor       = 3                      // times as long as the read took
-	longestRest   = 30 * time.Second       // of a file that grows
-	maxDoublings  = 6                      // of the rest of any other
-	ruleRest      = 100 * time.Millisecond // of a rule file that may not be completely saved
-	restsToReport = 3                      // after this many, the status shows a problem
+	shortRead     = 50 * time.Millisecond  // a read that was shorter than this is repeated without a rest
+	restFor       = 3                      // a rest is this many times as long as the read
+	longestRest   = 30 * time.Second       // the limit of the rest of a file whose size changes
+	maxDoublings  = 6                      // how often the rest doubles while the file keeps its size
+	ruleRest      = 100 * time.Millisecond // the rest of a rule file that may be half saved
+	restsToReport = 3                      // after this many rests, the status shows a problem
 )
 
-// delayUnsteadyRead lets a file rest that changed during a read of length took, if that was long. It reports whether it did.
+// delayUnsteadyRead lets a file rest that has changed during a read of the duration took, and reports whether it did.
+// It does not if the read was short, or if the file has no writer any more.
 func (sc *scanner) delayUnsteadyRead(path string, h *hashState, took time.Duration) bool {
 	if took < shortRead || !sc.busyWriting(path) {
 		return false
@@ -190,7 +204,7 @@ func (sc *scanner) delayUnsteadyRead(path string, h *hashState, took time.Durati
 	return true
 }
 
-// rest schedules another read of a file after wait. h becomes its state.
+// rest delays the next read of a file by wait. h becomes the file's hashState.
 func (sc *scanner) rest(path string, h *hashState, wait time.Duration) {
 	h.until, h.trigger = time.Now().Add(wait), changecheck.ByScan // until an event reports it again
 	sc.paths.setHashing(path, h)
@@ -225,18 +239,19 @@ func (sc *scanner) readUnsteady(now time.Time) {
 	}
 }
 
-// dropHashing forgets that a file is read, or rests. Versions that have waited for that go on.
+// dropHashing removes the hashState of path, and resumes the incoming versions that have waited for its read.
 func (sc *scanner) dropHashing(path string) {
 	sc.paths.setHashing(path, nil)
 	sc.paths.unmark(path, unsteady)
 	sc.resume(path)
 }
 
-// resting reports whether a file is left alone for a time.
+// resting reports whether the file's next read is delayed. h may be nil.
 func (h *hashState) resting() bool { return h != nil && !h.until.IsZero() }
 
-// retryBlocked reads again what could not be read, because no event reports that a writer or a read error has gone. It
-// is called every markerInterval. The pauses for a file or directory double, because reading it may take long.
+// retryBlocked retries the paths that could not be read, because no event reports that a read error has ended or that
+// another program has let go of a file. It is called every markerInterval. The interval doubles for an unreadable file
+// or directory, because each attempt may take long.
 func (sc *scanner) retryBlocked(now time.Time) {
 	for _, path := range sc.paths.sorted(troubled) {
 		sc.reviewClash(path)

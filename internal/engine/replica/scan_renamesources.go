@@ -9,11 +9,16 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// The matcher has to know of an old name before the new one is published. The watcher reports them in that order. But a
-// scan may list the new name first, and an event may show it before a scan has found the old one missing. So
-// this file looks up what is new among the records.
+// A rename is detected (scan_moves.go) only if its old name is found missing before the new name is published. The
+// watcher reports the names in that order. But a walk may list the new name first, or an event may show it before a
+// walk has reached the old one. So this file looks up the inodes of new paths in the records, and scans the old names
+// at once.
+//
+// In the opposite case, a walk finds the old name first. Its deletion then waits for the walks that may still list the
+// new name.
 
-// findSources scans the missing paths at which the inodes of new paths are recorded.
+// findSources looks up the inodes of the new paths among found in the records. It scans the recorded paths that are
+// missing, which are the old names of renames.
 func (sc *scanner) findSources(found []statResult) {
 	var inodes []uint64
 	for _, s := range found {
@@ -34,7 +39,7 @@ func (sc *scanner) findSources(found []statResult) {
 	}
 }
 
-// findListedSources is findSources for the entries of listings.
+// findListedSources calls findSources for the unrecorded entries of a batch of listings.
 func (sc *scanner) findListedSources(batch []listing) {
 	var found []statResult
 	for _, l := range batch {
@@ -48,7 +53,9 @@ func (sc *scanner) findListedSources(batch []listing) {
 	sc.findSources(found)
 }
 
-// findEarlierMoves finds the moves that have led to reported paths, and that a scan which is due has not found yet.
+// findEarlierMoves calls findSources for paths that events have reported while a walk is still due, and for the
+// unrecorded directories above them. A program may have saved a file in a directory whose rename that walk has not
+// found yet.
 func (sc *scanner) findEarlierMoves(reported []statResult) {
 	var above []statResult
 	seen := make(map[string]bool)
@@ -80,11 +87,11 @@ func (sc *scanner) scanWithParents(path string) {
 	}
 }
 
-// eventsMissing reports whether there may be changes that only a scan which is due can find.
+// eventsMissing reports whether events were lost, and the walk that makes up for them has not ended.
 func (sc *scanner) eventsMissing() bool { return sc.evidence.EventsMissing(sc.scans > 0) }
 
-// scansToAwait returns the value of scansEnded from which on a path that a scan now finds missing counts as deleted.
-// Where events are missing, only the scans that are due can show it under another name.
+// scansToAwait returns the value that scansEnded must reach before a path that is now found missing counts as deleted.
+// After lost events, the running and the queued walks may still find it under another name. Otherwise the result is 0.
 func (sc *scanner) scansToAwait() int {
 	if !sc.eventsMissing() {
 		return 0
@@ -97,8 +104,8 @@ func (sc *scanner) awaitsScan(c *change) bool {
 	return c.attrs == nil && c.trigger == changecheck.ByScan && (!sc.catalog.Scanned() || sc.scans > 0 && sc.scansEnded < c.awaitedScans)
 }
 
-// deferDeletions is called when events were lost. The new name of a path whose deletion is pending may be among them,
-// so the deletion waits like one that the scan finds.
+// deferDeletions is called when events were lost. A lost event may have had the new name of a path whose deletion is
+// pending. So those deletions wait for the walk, as if it had found them.
 func (sc *scanner) deferDeletions() {
 	for _, c := range sc.paths.changes() {
 		if c.attrs == nil && c.trigger == changecheck.ByEvent {

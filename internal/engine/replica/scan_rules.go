@@ -11,10 +11,12 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// This file reads the ignore rules again when they may have changed, and follows the mounts in the folder.
+// This file rereads the ignore rules when a rule file may have changed, and applies the new rules to the work in
+// progress. It also tracks the mounts in the folder, whose contents are left out like ignored paths. scan_ignored.go
+// explains what ignoring means.
 
-// refreshRules rereads the rule files of a directory. If one may be half saved, it delays its publishing and returns
-// true.
+// refreshRules rereads the rule files of dir. If one of them may be half saved, refreshRules delays the publishing of
+// that file and returns true.
 func (sc *scanner) refreshRules(dir string) (unsettled bool) {
 	changed, err := sc.rules.Refresh(dir, ignore.Name, "", sc.forRules)
 	unsettled = sc.handleRuleResult(dir, ignore.Name, changed, err)
@@ -40,11 +42,13 @@ func (sc *scanner) rereadOwnRules(path string) {
 	}
 }
 
-// handleRuleResult acts on the result of reading one rule file.
+// handleRuleResult acts on the result of reading the rule file name in dir. It reports or clears the file's problem,
+// and applies changed rules. unsettled is as for refreshRules.
 func (sc *scanner) handleRuleResult(dir, name string, changed bool, err error) (unsettled bool) {
 	path := merkle.Join(dir, name)
 	beingWritten := errors.Is(err, folder.ErrBeingWritten)
-	// A repair that was published before it applied would later pass for a peer's change.
+	// The repair of an unusable rule file must take effect here before it is published. Otherwise it would later look
+	// like a peer's change, which does not release the files that this node has ignored.
 	beingRepaired := beingWritten && sc.rules.IsUnreadFile(path)
 	if unsettled = beingRepaired || errors.Is(err, folder.ErrUnsettled); unsettled {
 		if sc.paths.setChange(path, nil); sc.at(path).hashing == nil { // else hashed calls this again
@@ -90,14 +94,14 @@ func (sc *scanner) saveRules() {
 	})
 }
 
-// mountChanged follows a change of the mounts in the folder. Files that a mount hides were not deleted, and files that
-// it shows belong to the other file system.
+// mountChanged is called when something was mounted or unmounted at dir, and treats that as a change of the rules.
+// Files that a mount hides were not deleted, and files that it shows belong to the other file system.
 func (sc *scanner) mountChanged(dir string) {
 	sc.problem(dir, "", "")
 	sc.rulesChanged(dirOf(dir))
 }
 
-// foundBind records a bind mount, before anything in it is compared with the records.
+// foundBind records that dir is a bind mount. It must be called before anything in dir is compared with the records.
 func (sc *scanner) foundBind(dir string, inode uint64) {
 	if sc.catalog.NoteBind(dir, inode) {
 		sc.saveRules()
@@ -105,8 +109,9 @@ func (sc *scanner) foundBind(dir string, inode uint64) {
 	}
 }
 
-// skipsWatch reports whether the watcher should skip a directory's contents. Any goroutine may call it. A
-// carried folder is scanned at each pass, and has no daemon in between.
+// skipsWatch reports whether the watcher should skip the contents of dir, because it is ignored or on another file
+// system. All directories are skipped while events are deferred, as for a carried folder, which each pass scans anyway.
+// Any goroutine may call skipsWatch.
 func (sc *scanner) skipsWatch(dir string) bool {
 	if sc.events.Deferred() || sc.rules.Ignored(dir, true) {
 		return true
@@ -143,8 +148,9 @@ func (sc *scanner) rulesChanged(dir string) {
 // reportOwnRules warns the user if this machine's own patterns cannot be used.
 func (sc *scanner) reportOwnRules() { sc.problem(sc.rules.OwnProblem()) }
 
-// noteLocalLink notes whether path is a link on a disk where this node cannot create any, such as a junction. Its
-// target means nothing to other machines. So it is left out like a mount, and what it has replaced is not deleted.
+// noteLocalLink notes whether path is a symlink or junction on a disk where this node cannot create symlinks. The
+// target of such a link means nothing to other machines. So the link is left out like a mount, and a synced path that
+// it has replaced does not count as deleted.
 func (sc *scanner) noteLocalLink(path string, kind safefs.Kind) {
 	if sc.unstorable.LacksSymlinks() && sc.rules.NoteLink(path, kind == safefs.Symlink) {
 		sc.mountChanged(path)

@@ -7,7 +7,10 @@ import (
 	"resonate/internal/engine/disk/leakguard"
 )
 
-// unpackingHost is the scanner as the waits of new paths see it.
+// When an archive is unpacked, its rule file may be written after the files that it ignores. Package leakguard makes
+// new paths wait for that, and this file gives it access to the scanner.
+
+// An unpackingHost answers the questions of leakguard.UnpackWaits about the disk and the rules.
 type unpackingHost struct{ sc *scanner }
 
 func (h unpackingHost) ChoseGit(dir string) bool { return h.sc.rules.ChoseGit(dir) }

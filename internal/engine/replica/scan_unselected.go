@@ -6,9 +6,12 @@ import (
 	"resonate/merkle"
 )
 
-// This file has the scan's side of catalog/unselected.go and catalog/unitcollision.go.
+// This file has what a scan (scan_path.go) does differently when only a part of the folder is selected. The rules are
+// in catalog/unselected.go. A clash is a local repository or database that collides with an unselected one of the same
+// name: see catalog/unitcollision.go.
 
-// leaveToOthers is called for a directory that is gone from the disk. That is no deletion if it stands for more.
+// leaveToOthers drops the record of a directory that is gone from this disk, if the tree has unselected content in it.
+// The user has never seen that content, so the directory's absence must not be published as a deletion.
 func (sc *scanner) leaveToOthers(dir string) {
 	if sc.catalog.LastDisk(dir).Kind == merkle.Dir && sc.catalog.HasUnselectedContent(dir) {
 		sc.dropDisk(dir)
@@ -19,7 +22,8 @@ func (sc *scanner) hasClash(path string) bool {
 	return sc.at(path).is(troubled) && sc.problems.Of(clashOwner, path) != nil
 }
 
-// reviewClash clears a reported clash that has ended, and scans what that has kept from being sent.
+// reviewClash clears the problem of a clash that has ended, and has the directory scanned again for the files that the
+// clash has kept from being sent.
 func (sc *scanner) reviewClash(path string) {
 	if sc.hasClash(path) && !sc.catalog.StillClashes(path) {
 		sc.problems.Clear(clashOwner, path)

@@ -11,43 +11,44 @@ import (
 	"resonate/internal/engine/state/catalog"
 )
 
-// The scanner finds what has changed on disk. It owns the handling of events, the walks over the folder and the
-// readers, and it reads the ignore rules.
+// The scanner finds what has changed on disk: scan_path.go explains how. It owns the handling of events, the walks over
+// the folder and the readers, and it reads the ignore rules.
 //
-// It may change records and pending changes, and leave marks. It changes neither the tree nor the folder's files: a
+// It may change records and pending changes, and leave marks. It changes neither the tree nor the folder's files. A
 // layout test checks that, because the ledger offers both to all parts.
 type scanner struct {
 	*ledger
 	mountView *mountView
 	backlog   *backlog
 
-	// The third call that leads upward, to approvals.triageFound. The rules for holds change when the first scan ends.
+	// onFirstScanListed is approvals.triageFound. Like the ledger's two hooks, it calls a higher part directly: the
+	// first scan's changes must be judged before that scan counts as ended, which changes the rules for holds.
 	onFirstScanListed func()
 
 	// Events.
 	evidence    changecheck.Tracker
-	reports     int                   // how often the watcher has reported something
-	reported    session.RecentChanges // the files that events have reported, which tell an edit from bulk work
+	reports     int                   // the number of batches of events so far
+	reported    session.RecentChanges // recently changed files, to tell a user's edit from bulk work
 	renamedHere func(from, to string) // see OnRename
 
 	// Walks.
-	scans        int // under way
+	scans        int // the number of running walks: 0 or 1
 	scansEnded   int
 	rescan       map[string]bool     // the directories that are scanned next
-	inodeSearch  catalog.InodeSearch // of the scans that are under way or queued
+	inodeSearch  catalog.InodeSearch // finds records by inode; reset when no walk is left
 	interrupted  bool                // the last run did not exit cleanly
 	firstListed  atomic.Int64        // when the first scan began to list, in nanoseconds since 1970
-	scanTook     atomic.Int64
-	lastScan     time.Time // when the whole folder was last seen
+	scanTook     atomic.Int64        // the duration of the last walk other than the first
+	lastScan     time.Time           // when the last walk of the whole folder ended
 	lastScanTook time.Duration
 
 	// Reads.
 	readers      *reader.Pool
 	spans        dirtyranges.Tracker
 	unfinished   unfinishedFiles
-	replacedDirs []replacedDir // those of the last seconds
-	laterDirs    []string      // whose creations are yet to be published
-	eventLane    dirQueue
-	scanLane     dirQueue
-	adoptLane    dirQueue // takes the directories of scanLane that a peer has announced
+	replacedDirs []replacedDir // the directories that were recently replaced by others
+	laterDirs    []string      // see noteLaterDir
+	eventLane    dirQueue      // the new directories that events have reported
+	scanLane     dirQueue      // the new directories that walks have listed
+	adoptLane    dirQueue      // takes the directories of scanLane that a peer has announced
 }
