@@ -44,7 +44,7 @@ func TestWriteDuringARecursiveDeletionSurvives(t *testing.T) {
 
 // The contents of a deleted directory are renamed in the history. A kill in the middle must not return them to the
 // folder, as if a user had changed them.
-func TestKillWhileADeletedDirectoryIsRenamed(t *testing.T) {
+func TestKillDoesNotReturnADeletedDirectorysFiles(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"d/sub/f": "1", "d/sub/g": "2", "other": "3"}), startNode(t, "b", nil)
 	w := connect(a, b)

@@ -10,9 +10,8 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// keepsApart has nothing renamed into the directory dir of the node from elsewhere, nor out of it: as if it had an
-// encryption policy or a quota project of its own.
-func (n *node) keepsApart(dir string) {
+// refuseRenamesIn makes renames into and out of dir fail, as if it had its own encryption policy or quota project.
+func (n *node) refuseRenamesIn(dir string) {
 	beside := func() error {
 		entries, err := os.ReadDir(n.path(dir))
 		for _, e := range entries {
@@ -39,9 +38,8 @@ func (n *node) keepsApart(dir string) {
 	}
 }
 
-// TestNothingLeavesDirectoryThatStaysApart deletes a file where it cannot be renamed away: it waits beside its path
-// until it is in the history.
-func TestNothingLeavesDirectoryThatStaysApart(t *testing.T) {
+// The file cannot be renamed out of its directory, so it waits beside its path until it is copied to the history.
+func TestDeletedFileReachesTheHistoryAcrossDevices(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"enc/gone": "deleted", "enc/stays": "1"}), startNode(t, "b", nil)
 	connect(a, b)

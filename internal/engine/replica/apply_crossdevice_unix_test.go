@@ -10,14 +10,13 @@ import (
 	"resonate/internal/test/safety"
 )
 
-// TestDirectoryThatStaysApart has changes of all kinds come to a directory into which nothing can be renamed.
-func TestDirectoryThatStaysApart(t *testing.T) {
+func TestChangesReachADirectoryThatRefusesRenames(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("longer than what is copied at once ", 1000)
 	a, b := startNode(t, "a", tree{"enc/old": "1", "enc/link": "-> old", "enc/gone": "deleted"}), startNode(t, "b", nil)
 	w := connect(a, b)
 	holds(t, a.tree(), a, b)
-	b.keepsApart("enc")
+	b.refuseRenamesIn("enc")
 	b.inLoop(func(r *Replica) { r.temps.CopyLimit = int64(len(long)) - 1 })
 	a.write("enc/new", "2")
 	a.write("enc/old", "3")

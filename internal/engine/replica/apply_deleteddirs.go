@@ -119,7 +119,7 @@ func (ap *applier) deleterIsAway(dir string) bool {
 // nothing to add. That author may never connect, because a carried disk or a store may bring its changes. Other nodes
 // leave the directory to this one, since they may not know its mode.
 func (ap *applier) keepsOwnIn(dir string) bool {
-	if e := ap.tree.Get(dir); e != nil && !ap.catalog.Seen().Covers(e.Version.Vector) { // a missing tombstone may have expired
+	if e := ap.tree.Get(dir); e != nil && !ap.catalog.Seen().Covers(e.Version.Vector) { // nil: it may have expired
 		return false
 	}
 	for path, e := range ap.tree.All(dir) {
@@ -192,7 +192,7 @@ func (ap *applier) finishDelete(dir string) {
 		return
 	}
 	ap.announceDeletedDir(dir)
-	if err := ap.removeDeletedDir(dir); errors.Is(err, safefs.ErrInUse) { // on Windows, it may be a shell's working directory
+	if err := ap.removeDeletedDir(dir); errors.Is(err, safefs.ErrInUse) { // on Windows, a shell may be in it
 		ap.paths.mark(dir, keptNonEmpty)
 		ap.problem(dir, "deleted on another machine, but kept here because a program uses it",
 			"close it in that program, and remove it")

@@ -9,15 +9,14 @@ import (
 	"resonate/syncproto"
 )
 
-// TestDirectoryIsGoneLast has a peer delete a directory before what lies in it, as it may where a file has gone
-// elsewhere and is still on its way there: another peer hears of the directory last, and does not take what is left in
-// it for something that somebody keeps.
-func TestDirectoryIsGoneLast(t *testing.T) {
-	goneLast(t, startNode(t, "a", tree{"stays": "s"}), "d")
+// A node relays the deletion of a directory while the deletions of its files are still arriving. The next peer must
+// hear of the directory last, or it would take the remaining files for ones that somebody has kept.
+func TestDirectoryDeletionIsForwardedAfterItsContents(t *testing.T) {
+	checkDirDeletedLast(t, startNode(t, "a", tree{"stays": "s"}), "d")
 }
 
-// goneLast sees that n tells of the deletion of dir, which is made there, after that of a file in it.
-func goneLast(t *testing.T, n *node, dir string) {
+// checkDirDeletedLast creates dir, and checks that n announces its deletion after that of a file in it.
+func checkDirDeletedLast(t *testing.T, n *node, dir string) {
 	t.Helper()
 	until(t, "stays is agreed", func() bool { return n.entry("stays") != nil })
 	l, f := newLiar(n, 1), dir+"/f"

@@ -74,8 +74,7 @@ func TestDirectoryTimeFollowsItsNames(t *testing.T) {
 	}
 }
 
-// TestDirectoryTimeOnALazyNode adds and removes files that are never downloaded.
-func TestDirectoryTimeOnALazyNode(t *testing.T) {
+func TestDirectoryTimeFollowsFilesThatAreNotDownloaded(t *testing.T) {
 	t.Parallel()
 	old := time.Unix(1_600_000_000, 0)
 	a, b := newNode(t, "a", tree{"added/f": "1", "removed/f": "2", "edited/f": "3"}), newNode(t, "b", nil)

@@ -66,8 +66,8 @@ const talkBytes = 2 << 10
 
 var longAgo = time.Now().Add(-48 * time.Hour)
 
-// TestOnlyWhatIsNewIsSent has a change arrive that shares blocks with what is on the receiver's disk.
-func TestOnlyWhatIsNewIsSent(t *testing.T) {
+// The new version shares blocks with files on the receiver's disk.
+func TestOnlyMissingBlocksAreSent(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
 	old, large := noise(1, 3<<20), noise(2, 12<<20) // the list of the second is not announced
@@ -117,8 +117,8 @@ func TestOnlyWhatIsNewIsSent(t *testing.T) {
 	}
 }
 
-// TestBlocksFromHistory has content come back that stood there before.
-func TestBlocksFromHistory(t *testing.T) {
+// A path gets a content back that it had before.
+func TestBlocksAreReusedFromTheHistory(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
 	old, other := noise(21, 4<<20), noise(22, 4<<20)
@@ -150,8 +150,8 @@ func TestBlocksFromHistory(t *testing.T) {
 	}
 }
 
-// TestResume cuts a session when half of a long file is through.
-func TestResume(t *testing.T) {
+// The session is cut when half of a large file has arrived.
+func TestDownloadResumesAfterADisconnect(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
 	content := noise(3, 10<<20) // at the cut, each of four streams loses up to a block
@@ -193,8 +193,8 @@ func TestResume(t *testing.T) {
 	}
 }
 
-// TestFetchFromTwo has two peers announce a file before any of it is fetched.
-func TestFetchFromTwo(t *testing.T) {
+// Both peers announce the file before any of it is fetched.
+func TestDownloadIsSplitBetweenTwoPeers(t *testing.T) {
 	t.Parallel()
 	want := tree{"f": noise(4, 12<<20)}
 	a, b, c := startNode(t, "a", want), startNode(t, "b", nil), startNode(t, "c", nil)
@@ -226,8 +226,8 @@ func waitsFor(other *wire) func(int64) {
 	}
 }
 
-// TestLiarAmongSources has a peer that serves wrong blocks announce what an honest one has, too.
-func TestLiarAmongSources(t *testing.T) {
+// An honest peer has the same file.
+func TestDownloadSucceedsDespiteAPeerWithWrongBlocks(t *testing.T) {
 	t.Parallel()
 	want := tree{"f": noise(5, 4<<20)}
 	a, b := startNode(t, "a", want), startNode(t, "b", nil)
@@ -257,8 +257,7 @@ func (n *node) waitAnnouncedByBoth(path string) {
 	})
 }
 
-// TestSourceChangesWhileSent has a file change when some of it is through.
-func TestSourceChangesWhileSent(t *testing.T) {
+func TestFileThatChangesDuringItsDownloadConverges(t *testing.T) {
 	t.Parallel()
 	first, second := noise(6, 4<<20), noise(7, 4<<20)
 	a, b := startNode(t, "a", nil), startNode(t, "b", nil)
@@ -277,7 +276,7 @@ func TestSourceChangesWhileSent(t *testing.T) {
 	}
 }
 
-// TestFullDiskDropsParts has no room for a file while parts of others are kept.
+// The disk has no room for a file while partial downloads of other files are kept.
 func TestFullDiskDropsParts(t *testing.T) {
 	n, b := startNode(t, "n", nil), newNode(t, "b", nil)
 	b.start()
@@ -297,7 +296,7 @@ func TestFullDiskDropsParts(t *testing.T) {
 	holds(t, want, n, b)
 }
 
-// TestKeptPartsAreBounded leaves more than are kept, and an old one.
+// The test leaves more partial downloads than the limit allows, and an expired one.
 func TestKeptPartsAreBounded(t *testing.T) {
 	n := newNode(t, "n", nil)
 	n.start()

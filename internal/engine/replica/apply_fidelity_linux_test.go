@@ -29,7 +29,7 @@ func TestRsyncFindsNothingToDo(t *testing.T) {
 	}
 	a, b := newNode(t, "a", nil), newNode(t, "b", nil)
 	a.o.KeepOwner, b.o.KeepOwner = true, true
-	layOddTree(t, a)
+	writeUnusualTree(t, a)
 	limit := maxWait
 	if from := os.Getenv("RESONATE_SYSTEM_TREE"); from != "" {
 		limit *= 15
@@ -60,8 +60,8 @@ func TestRsyncFindsNothingToDo(t *testing.T) {
 	})
 }
 
-// layOddTree makes one of everything below "top".
-func layOddTree(t testing.TB, n *node) {
+// writeUnusualTree creates files of every kind below "top".
+func writeUnusualTree(t testing.TB, n *node) {
 	t.Helper()
 	tree{
 		"top/plain": "plain", "top/setuid": "x", "top/unreadable": "x", "top/linked": "linked", "top/dir/in": "x", "top/readonly/in": "x",

@@ -208,7 +208,7 @@ func TestOwnACLWinsOverTheDefault(t *testing.T) {
 
 // A file that lacks the default ACL on the machine that has set it gains no rights elsewhere. That machine's own disk
 // passes it on to the files of a peer that does not.
-func TestSyncedDefaultACL(t *testing.T) {
+func TestSyncedDefaultACLGivesNoNewRights(t *testing.T) {
 	t.Parallel()
 	withXattrs(t)
 	a, b := startNode(t, "a", tree{"older": "1"}), startNode(t, "b", tree{"dir/": "", "private": "2"})

@@ -71,7 +71,7 @@ func (ap *applier) checkOpenFiles(in *incoming, s reconcile.Step) error {
 	default:
 		return nil
 	}
-	if s.Do == reconcile.DoFetch && ap.waiting.Has(in.path, in.theirs) { // the content is already stored for after the close
+	if s.Do == reconcile.DoFetch && ap.waiting.Has(in.path, in.theirs) { // the content is already stored
 		if err := ap.checkUnused(in.path, in.theirs, ap.mountView.probe()); err != nil {
 			return err
 		}

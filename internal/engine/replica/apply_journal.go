@@ -239,7 +239,7 @@ func (ap *applier) wasMadeWithoutLog(in *incoming, log *merkle.Entry) bool {
 	if fromAuthor || !stays || !in.theirs.Live() || v.Vector.Of(written.Node) >= written.Stamp {
 		return false
 	}
-	return ap.backlog.lastHeardOf(reconcile.ConflictPath(in.path, mine)) == nil // if the copy exists, the log moves to it
+	return ap.backlog.lastHeardOf(reconcile.ConflictPath(in.path, mine)) == nil // the log would move to that copy
 }
 
 // withDatabaseCopy extends plan so that no journal is separated from its database. A journal that loses a conflict gets

@@ -10,9 +10,9 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// TestLinkThatWaitsIsRecreated has a file change through its first name while another name of it, made already, waits
-// for who writes to what it replaces. What is synced of the two differs from then on, so they are two files.
-func TestLinkThatWaitsIsRecreated(t *testing.T) {
+// The temporary link for a second name waits for a program that writes to the file that it replaces. Meanwhile the file
+// changes through its first name. The two entries differ from then on, so they must become two files.
+func TestStaleHardLinkIsRecreated(t *testing.T) {
 	level.Slow(t)
 	needsLinux(t, "leases")
 	t.Parallel()
@@ -67,9 +67,8 @@ func TestLinkThatWaitsIsRecreated(t *testing.T) {
 	}
 }
 
-// TestAttributeSetByANameThatGoes sets an attribute of a file by a name that is taken from it here in the same instant,
-// for a peer: no event tells of its other name.
-func TestAttributeSetByANameThatGoes(t *testing.T) {
+// A user sets the attribute just as the node removes that name for a peer. No event reports the file's other name.
+func TestAttributeSetThroughARemovedLinkIsPublished(t *testing.T) {
 	t.Parallel()
 	withXattrs(t)
 	for _, row := range []struct {
@@ -98,9 +97,9 @@ func TestAttributeSetByANameThatGoes(t *testing.T) {
 	}
 }
 
-// TestAttributeSetInTheSameTick has an attribute set just after the attributes were read, by a name that is gone before
-// anybody looks: the time of the change is that of the clock's last tick, before they were read.
-func TestAttributeSetInTheSameTick(t *testing.T) {
+// The attribute is set through another name just after the attributes were read. The ctime is that of the clock's last
+// tick, and so is earlier than the read.
+func TestAttributeSetInTheTickOfItsReadIsFound(t *testing.T) {
 	t.Parallel()
 	withXattrs(t)
 	n := newNode(t, "a", tree{"f": "base"})

@@ -57,9 +57,9 @@ func identical(t testing.TB, want string, nodes ...*node) {
 	sameFolders(t, nodes...)
 }
 
-// TestLastNameIsKept has a user take away all names of a file of which another was just made here, and is not needed:
-// nobody but that name has the content any more.
-func TestLastNameIsKept(t *testing.T) {
+// The node has just made a temporary link that it does not need, and a user removes all other names of the file. Only
+// that link has the content now.
+func TestUnneededLinkWithTheLastCopyIsKept(t *testing.T) {
 	t.Parallel()
 	for _, gone := range []bool{false, true} {
 		n := newNode(t, "a", tree{"f": "linked"})
@@ -84,9 +84,8 @@ func TestLastNameIsKept(t *testing.T) {
 	}
 }
 
-// TestLastNameIsKeptAfterAKill is the same, where the node is killed before it takes that name away: what is synced of
-// f was never here again.
-func TestLastNameIsKeptAfterAKill(t *testing.T) {
+// As in the previous test, but the node is killed before it removes the temporary link.
+func TestUnneededLinkWithTheLastCopyIsKeptAfterAKill(t *testing.T) {
 	for _, gone := range []bool{false, true} {
 		n := startNode(t, "a", tree{"f": "linked"})
 		settled(t, n)
@@ -110,9 +109,8 @@ func TestLastNameIsKeptAfterAKill(t *testing.T) {
 	}
 }
 
-// TestNameThatWaitsIsLookedBeyond has a user change a file through its first name, and take that away, while it waits
-// for a lock to become one of two names.
-func TestNameThatWaitsIsLookedBeyond(t *testing.T) {
+// The first name of a file waits for a lock to get its link ID. A user writes through that name, and removes it.
+func TestWriteThroughAWaitingNameReachesItsLink(t *testing.T) {
 	n := startNode(t, "a", tree{"f": "base"})
 	until(t, "f is agreed", func() bool { return n.entry("f") != nil })
 	id := locking.RequestID{1}
@@ -127,7 +125,7 @@ func TestNameThatWaitsIsLookedBeyond(t *testing.T) {
 	until(t, "g has changed", func() bool { return n.entry("g").Size == int64(len("changed through f")) })
 }
 
-// TestLinksAreForgotten sees that nothing is left of files that had several names.
+// No state of a file with several names may remain after it is gone.
 func TestLinksAreForgotten(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()

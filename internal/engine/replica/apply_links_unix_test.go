@@ -12,9 +12,9 @@ import (
 	"resonate/locking"
 )
 
-// TestModeOfALinkAfterAKill kills the receiver when it has set the mode of a file with two names, of which one is to
-// become another file: that was no user of the other name.
-func TestModeOfALinkAfterAKill(t *testing.T) {
+// The receiver is killed after it has set the mode of a file with two names, one of which is to become a separate file.
+// The new mode must not count as a user's change of the other name.
+func TestModeSetThroughALinkIsNotPublishedAfterAKill(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
 	other := strings.Repeat("another file ", 50_000)
@@ -49,9 +49,9 @@ func TestModeOfALinkAfterAKill(t *testing.T) {
 	}
 }
 
-// TestMetadataBesideAWrite has a peer change the metadata of one name of a file that a user has written to, while the
-// other name waits for a lock to be let out with that.
-func TestMetadataBesideAWrite(t *testing.T) {
+// A user has written to a file with two names, and the change of the second name waits for a lock. Meanwhile a peer
+// changes the mode of the first name.
+func TestPeersMetadataDoNotHideAWriteToALink(t *testing.T) {
 	level.E2E(t)
 	a, b := newNode(t, "a", tree{"f": "base"}), startNode(t, "b", nil)
 	a.hardLink("f", "g")

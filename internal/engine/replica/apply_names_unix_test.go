@@ -17,9 +17,8 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// TestOddNames has files, directories and links with every kind of name travel, be edited, clash, be deleted, and come
-// back.
-func TestOddNames(t *testing.T) {
+// Files, directories and links with every kind of name are created, edited, put in conflict, deleted and brought back.
+func TestUnusualNamesAreSynced(t *testing.T) {
 	level.Slow(t)
 	t.Parallel()
 	for _, row := range []struct {
@@ -93,8 +92,8 @@ func TestOddNames(t *testing.T) {
 	}
 }
 
-// TestPathsBeyondTheKernels has a path of more than PATH_MAX bytes travel, which no program can name in one call.
-func TestPathsBeyondTheKernels(t *testing.T) {
+// No program can name such a path in one system call.
+func TestPathLongerThanPathMaxIsSynced(t *testing.T) {
 	a, b := newNode(t, "a", nil), startNode(t, "b", nil)
 	dir := strings.Repeat(strings.Repeat("d", 200)+"/", 24) + "end"
 	root, err := safefs.Open(a.dir)
@@ -135,9 +134,7 @@ func TestPathsBeyondTheKernels(t *testing.T) {
 	})
 }
 
-// TestRefusedNames has a receiver whose file system refuses a name: the version waits, is reported, and hinders nothing
-// else.
-func TestRefusedNames(t *testing.T) {
+func TestRefusedNameIsReportedAndBlocksNothingElse(t *testing.T) {
 	level.Slow(t)
 	t.Parallel()
 	for _, errno := range []error{syscall.EINVAL, syscall.EILSEQ, syscall.ENAMETOOLONG} {

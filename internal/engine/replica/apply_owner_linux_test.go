@@ -46,7 +46,7 @@ func (n *node) chown(p string, uid, gid int, mode uint32) {
 	}
 }
 
-func TestOwnersTravel(t *testing.T) {
+func TestOwnersAreSynced(t *testing.T) {
 	level.E2E(t)
 	needsRoot(t)
 	base := tree{"file": "content", "dir/": "", "link": "-> file"}
@@ -102,9 +102,9 @@ func TestOwnersTravel(t *testing.T) {
 	}
 }
 
-// TestOwnersThatCannotBeSet has a receiver that does not keep owners, or does not know the user: the owner stays
-// agreed, whatever is done there, and is reported where it is kept at all.
-func TestOwnersThatCannotBeSet(t *testing.T) {
+// The receiver does not keep owners, or does not know the user. Its changes must not alter the synced owner. If it
+// keeps owners, it reports the problem.
+func TestOwnerThatCannotBeSetStaysSynced(t *testing.T) {
 	level.E2E(t)
 	needsRoot(t)
 	for _, keep := range []bool{false, true} {
@@ -156,7 +156,7 @@ func TestOwnersThatCannotBeSet(t *testing.T) {
 	}
 }
 
-// TestOwnerIsReadWithAttributes has the owner change between the first look at a file and that at its attributes.
+// The owner changes after the scanner's stat, and before it reads the attributes.
 func TestOwnerIsReadWithAttributes(t *testing.T) {
 	level.E2E(t)
 	needsRoot(t)
@@ -179,9 +179,8 @@ func TestOwnerIsReadWithAttributes(t *testing.T) {
 	})
 }
 
-// TestOwnerOfWhatMakesWay has a directory that is given away replaced by a file on one side and written to on the
-// other: it stays, with one owner everywhere.
-func TestOwnerOfWhatMakesWay(t *testing.T) {
+// One node replaces a directory of another user by a file, while the other node writes into the directory.
+func TestDirectoryThatWinsAgainstAFileHasOneOwner(t *testing.T) {
 	level.E2E(t)
 	needsRoot(t)
 	a, b := newNode(t, "a", tree{"d/x": "x"}), newNode(t, "b", nil)
@@ -210,9 +209,9 @@ func TestOwnerOfWhatMakesWay(t *testing.T) {
 	})
 }
 
-// TestOwnerOfWhatIsGone has a directory moved away between the look at it and that at its attributes: an entry without
-// an owner would be as agreed with any, for good.
-func TestOwnerOfWhatIsGone(t *testing.T) {
+// The directory is moved away after its stat, and before its attributes are read. An entry without an owner would match
+// any owner from then on.
+func TestEntryHasAnOwnerIfItsAttributesCannotBeRead(t *testing.T) {
 	level.E2E(t)
 	needsRoot(t)
 	a, b := newNode(t, "a", nil), newNode(t, "b", nil)
@@ -247,8 +246,7 @@ func TestOwnerOfWhatIsGone(t *testing.T) {
 	})
 }
 
-// TestDirectoryPassesOnItsGroup has a folder that belongs to a group: what is synchronised into it has to be the
-// group's as well, as if it had been made there.
+// Files that arrive in a setgid directory get its group, as if they had been created there.
 func TestDirectoryPassesOnItsGroup(t *testing.T) {
 	level.E2E(t)
 	needsRoot(t)
@@ -284,9 +282,8 @@ func TestDirectoryPassesOnItsGroup(t *testing.T) {
 	}
 }
 
-// TestKeptOwnerIsNotPassedOn has a directory pass on its group where ownership is kept: what an entry says counts for
-// more.
-func TestKeptOwnerIsNotPassedOn(t *testing.T) {
+// The node keeps owners, and the directory has the setgid bit.
+func TestSyncedOwnerWinsOverTheDirectorysGroup(t *testing.T) {
 	level.E2E(t)
 	needsRoot(t)
 	t.Parallel()

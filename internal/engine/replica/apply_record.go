@@ -44,7 +44,7 @@ func lookedAfter(then time.Time) int64 {
 func (ap *applier) recordPlaced(disk *index.Disk, info safefs.Info) {
 	*disk = ap.folder.AfterMove(*disk, info)
 	if folder.ChangedSince(*disk, info) {
-		*disk = catalog.WithRereadReason(*disk, catalog.Written) // a program has written to it, and the event will follow
+		*disk = catalog.WithRereadReason(*disk, catalog.Written) // a write's event will follow
 		return
 	}
 	disk.CTime = info.CTime

@@ -8,7 +8,7 @@ import (
 	"resonate/merkle"
 )
 
-func TestIsHole(t *testing.T) {
+func TestOnlyFullBlocksOfZerosAreHoles(t *testing.T) {
 	list, _, err := merkle.Split(bytes.NewReader(make([]byte, 3*merkle.MaxBlock+5)), nil)
 	if err != nil || len(list) != 4 {
 		t.Fatalf("Split = %d blocks, %v, want 4", len(list), err)

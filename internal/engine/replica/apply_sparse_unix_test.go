@@ -29,7 +29,7 @@ func hasHoles(t testing.TB) {
 // page is the unit of holes.
 const page = 4 << 10
 
-func TestWriteSparse(t *testing.T) {
+func TestSparseWritesInAnyOrderKeepTheContent(t *testing.T) {
 	hasHoles(t)
 	random := rand.New(rand.NewPCG(1, 2))
 	data := make([]byte, 64*page)
@@ -84,9 +84,9 @@ func TestHolesAreLeftOut(t *testing.T) {
 	}
 }
 
-// TestSparseFile has a file of 8 MiB with 128 KiB of data travel: it takes no more on the other side's disk, and next
-// to no more on the way. So does what is restored from the history.
-func TestSparseFile(t *testing.T) {
+// A file of 8 MiB with 128 KiB of data takes no more space on the receiver, and hardly more traffic. The same holds for
+// a version that is restored from the history.
+func TestSparseFileStaysSparse(t *testing.T) {
 	t.Parallel()
 	hasHoles(t)
 	a, b := newNode(t, "a", nil), startNode(t, "b", nil)

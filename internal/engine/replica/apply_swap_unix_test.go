@@ -13,9 +13,8 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// TestUserWritesInAReadOnlyDirectory has a user write to a file in the instant of a swap. The swap has to be undone in
-// a directory that the daemon may not write to.
-func TestUserWritesInAReadOnlyDirectory(t *testing.T) {
+// A user writes to the file in the instant of the swap, in a directory that the daemon may not write to.
+func TestSwapIsUndoneInAReadOnlyDirectory(t *testing.T) {
 	t.Parallel()
 	for label, peer := range map[safefs.Label]func(a *node){
 		"apply.swap": func(a *node) { a.write("d/f", "the peer's") },
@@ -78,8 +77,7 @@ func TestWriterDelaysTheSwap(t *testing.T) {
 	holds(t, tree{"f": "the peer's"}, a, b)
 }
 
-// TestWriterThatEndsLetsTheSwapGo closes the file instead.
-func TestWriterThatEndsLetsTheSwapGo(t *testing.T) {
+func TestSwapGoesAheadWhenTheWriterCloses(t *testing.T) {
 	needsLinux(t, "leases")
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"f": "base"}), startNode(t, "b", nil)

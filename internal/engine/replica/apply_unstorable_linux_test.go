@@ -91,9 +91,9 @@ func passedOn(t testing.TB, want tree, a, middle, c *node) {
 	settledWith(t, []*node{a, middle, c}, func() string { return differing(want, []*node{a, c}) })
 }
 
-// TestTwinsOnAFoldingDisk has names that are one on the disk of the node in the middle go through it: it has one of
-// them, tells the other, and the third node gets both.
-func TestTwinsOnAFoldingDisk(t *testing.T) {
+// The disk of the middle node treats two names as one. It stores one and reports the other, and the third node gets
+// both.
+func TestClashingNamesPassThroughAFoldingDisk(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
 	for _, row := range []struct {
@@ -144,8 +144,8 @@ func TestTwinsOnAFoldingDisk(t *testing.T) {
 	}
 }
 
-// TestRespelled has a name respelled, on either side: the content stays, under the new spelling.
-func TestRespelled(t *testing.T) {
+// The spelling is changed on either side.
+func TestRespelledNameKeepsItsContent(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
 	base := tree{"foo": "content", "dir/a": "1", "dir/sub/b": "2"}
@@ -193,16 +193,16 @@ func TestRespelled(t *testing.T) {
 	}
 }
 
-// TestRefusedDirectoryIsGoneLast is TestDirectoryIsGoneLast where the disk has no such name.
-func TestRefusedDirectoryIsGoneLast(t *testing.T) {
+// This is TestDirectoryDeletionIsForwardedAfterItsContents on a disk that refuses the directory's name.
+func TestRefusedDirectoryDeletionIsForwardedLast(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
-	goneLast(t, startFolding(t, "a", tree{"stays": "s"}), "d:")
+	checkDirDeletedLast(t, startFolding(t, "a", tree{"stays": "s"}), "d:")
 }
 
-// TestTwinMadeHere has a user of a folding node make a name that a peer makes otherwise at the same time, and edit
-// through the spelling that is not here.
-func TestTwinMadeHere(t *testing.T) {
+// A user on a disk that ignores case creates a name while a peer creates another spelling of it. The user then edits
+// and removes the file through further spellings.
+func TestConcurrentClashingNamesAreBothKept(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
 	a, b := startNode(t, "a", nil), startFolding(t, "b", nil)
@@ -233,8 +233,9 @@ func TestTwinMadeHere(t *testing.T) {
 	b.sound()
 }
 
-// TestRandomTwins has names that fold written, renamed and removed at random on both sides of a folding node, and on
-// it: the trees become equal, the others hold all, and the folding node, which is killed once, one of each name.
+// Names that differ only in case are written, renamed and removed at random on three nodes. The middle one has a disk
+// that ignores case, and is killed once. The trees must become equal, the outer nodes must have all files, and the
+// middle one must have one spelling of each name.
 func TestRandomTwins(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()

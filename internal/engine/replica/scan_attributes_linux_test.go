@@ -100,7 +100,7 @@ func sameMeta(t testing.TB, p string, a, b *node) (meta string) {
 	return meta
 }
 
-func TestAttributesTravel(t *testing.T) {
+func TestAttributesAreSynced(t *testing.T) {
 	t.Parallel()
 	withXattrs(t)
 	for _, row := range []struct{ name, attribute, value, other string }{
@@ -160,9 +160,8 @@ func (n *node) diskHash(p string) (h merkle.Hash) {
 	return h
 }
 
-// TestRefusedAttributes has a receiver that cannot set attributes: they stay synced, whatever is done there, and are
-// reported.
-func TestRefusedAttributes(t *testing.T) {
+// The receiver cannot set attributes. Its own changes must not remove them on the other nodes.
+func TestRefusedAttributesStaySyncedAndAreReported(t *testing.T) {
 	level.Slow(t)
 	t.Parallel()
 	withXattrs(t)
@@ -226,8 +225,8 @@ func sameWhere(t testing.TB, p string, a, b *node) string {
 	return a.meta(p)
 }
 
-// A user attribute of a file that nobody may write is set anyway: its owner may make it writable.
-func TestAttributesOfWhatIsReadOnly(t *testing.T) {
+// The file's owner can make it writable for the time that this takes.
+func TestAttributesAreSetOnReadOnlyFiles(t *testing.T) {
 	withXattrs(t)
 	a, b := startNode(t, "a", tree{"file": "content"}), startNode(t, "b", nil)
 	connect(a, b)
@@ -242,8 +241,8 @@ func TestAttributesOfWhatIsReadOnly(t *testing.T) {
 	}
 }
 
-// TestScanSeesAttributes has an attribute changed while nobody watches; nothing else is opened at the next start.
-func TestScanSeesAttributes(t *testing.T) {
+// An attribute changes while the daemon is stopped. The next start must open no other file.
+func TestScanFindsChangedAttributes(t *testing.T) {
 	t.Parallel()
 	withXattrs(t)
 	a, b := startNode(t, "a", tree{"made": "here", "dir/made": "here"}), startNode(t, "b", nil)
@@ -275,9 +274,8 @@ func TestScanSeesAttributes(t *testing.T) {
 	}
 }
 
-// TestAttributesAfterTheClockWasSetBack has a user set an attribute of a file that was last looked at when the clock
-// was ahead.
-func TestAttributesAfterTheClockWasSetBack(t *testing.T) {
+// The file's attributes were last read while the clock was ahead.
+func TestAttributeChangeIsFoundAfterTheClockWasSetBack(t *testing.T) {
 	withXattrs(t)
 	a, b := startNode(t, "a", tree{"file": "content"}), startNode(t, "b", nil)
 	connect(a, b)
@@ -288,8 +286,8 @@ func TestAttributesAfterTheClockWasSetBack(t *testing.T) {
 	sameMeta(t, "file", a, b)
 }
 
-// TestAttributesAtOnce has both sides set an attribute while they are apart: one wins, without a conflict copy.
-func TestAttributesAtOnce(t *testing.T) {
+// Both nodes set an attribute while they are disconnected, and one of them wins.
+func TestConcurrentAttributesMakeNoConflictCopy(t *testing.T) {
 	withXattrs(t)
 	a, b := startNode(t, "a", tree{"file": "content"}), startNode(t, "b", nil)
 	w := connect(a, b)
@@ -304,9 +302,8 @@ func TestAttributesAtOnce(t *testing.T) {
 	holds(t, tree{"file": "content"}, a, b)
 }
 
-// TestAttributesAfterACrash kills the receiver before it sets an attribute, between it and the time, and once all is
-// set but not written down.
-func TestAttributesAfterACrash(t *testing.T) {
+// The receiver is killed before it sets an attribute, before it sets the mtime, and before it records the result.
+func TestHalfSetAttributesAreNotPublishedAfterACrash(t *testing.T) {
 	level.Slow(t)
 	t.Parallel()
 	withXattrs(t)
@@ -373,8 +370,7 @@ func TestRestoreKeepsAttributes(t *testing.T) {
 	}
 }
 
-// TestNewDirectoryKeepsAttributes has a new directory come in whole that nobody may write to, or that would hand an ACL
-// on to what is in it.
+// A new directory arrives in one step. It is read-only, or has a default ACL that its contents would inherit.
 func TestNewDirectoryKeepsAttributes(t *testing.T) {
 	withXattrs(t)
 	t.Parallel()
@@ -424,9 +420,9 @@ func TestNewDirectoryKeepsAttributes(t *testing.T) {
 	}
 }
 
-// TestDirectoryThatMadeWay kills a node that has removed a directory to put a file in its place, and not done that yet:
-// the directory that it finds to be lacking then does not come back as if a user had made it.
-func TestDirectoryThatMadeWay(t *testing.T) {
+// The node is killed after it has removed a directory, and before it has put a file in its place. The directory must
+// not come back as if a user had made it.
+func TestReplacedDirectoryDoesNotReturnAfterAKill(t *testing.T) {
 	withXattrs(t)
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"f": "text"}), startNode(t, "b", nil)
@@ -464,9 +460,8 @@ func TestDirectoryThatMadeWay(t *testing.T) {
 	holds(t, tree{"f": "text", "d": "a file now"}, a, b)
 }
 
-// TestDirectoryThatWasHalfMade kills a node that has taken a file away for a directory, and has made that but not set
-// its mode. The mode is no user's change.
-func TestDirectoryThatWasHalfMade(t *testing.T) {
+// The node is killed after it has replaced a file by a directory, and before it has set the directory's mode.
+func TestModeOfAHalfMadeDirectoryIsNotPublished(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"d": "a file"}), startNode(t, "b", nil)
 	w := connect(a, b)
@@ -494,9 +489,8 @@ func TestDirectoryThatWasHalfMade(t *testing.T) {
 	}
 }
 
-// TestXattrsAsTheyWereLeft has what is synced for one name of a file differ from what was last set, through another
-// name: that is no user's change.
-func TestXattrsAsTheyWereLeft(t *testing.T) {
+// The synced attributes of one name differ from those that the node last set through another name of the file.
+func TestXattrsSetThroughAnotherLinkAreNoLocalChange(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", tree{"f": "f"})
 	until(t, "f is known", func() bool { return n.entry("f") != nil })
@@ -522,9 +516,8 @@ func TestXattrsAsTheyWereLeft(t *testing.T) {
 	})
 }
 
-// TestModeAndAttributesOfOneMoment has a user change a file's mode and attributes between the looks at the one and the
-// others.
-func TestModeAndAttributesOfOneMoment(t *testing.T) {
+// A user changes both after the scanner's stat, and before it reads the attributes.
+func TestChangeHasConsistentModeAndAttributes(t *testing.T) {
 	needsLinux(t, "extended attributes")
 	t.Parallel()
 	n := startNode(t, "n", tree{"f": "f", "d/": ""})

@@ -9,9 +9,8 @@ import (
 	"testing"
 )
 
-// TestDiskWithOneModeForAll changes files on a disk that has the same mode bits for all, as FAT: that is no change of
-// the mode for others.
-func TestDiskWithOneModeForAll(t *testing.T) {
+// The disk shows the same mode for all files, as FAT does. An edit there must not change the mode on other nodes.
+func TestDiskWithoutModesKeepsTheSyncedMode(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"d/f": "1"}), startNode(t, "b", nil)
 	if err := os.Chmod(a.path("d/f"), 0o640); err != nil {
@@ -42,8 +41,7 @@ func TestDiskWithOneModeForAll(t *testing.T) {
 	}
 }
 
-// TestDiskWithoutSymlinks has a peer's symbolic link come to a disk that has none: the user is informed so.
-func TestDiskWithoutSymlinks(t *testing.T) {
+func TestSymlinkIsReportedOnADiskWithoutSymlinks(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"f": "1", "link": "-> f"}), startNode(t, "b", nil)
 	b.on("apply.symlink", func() error { return syscall.EPERM })

@@ -58,9 +58,7 @@ func (n *node) dated(way, p, content string) {
 	}
 }
 
-// TestDateIsPutBackWhileRead has the event of a write come, and that of a date that is put back while the file is being
-// read: it has changed anyway.
-func TestDateIsPutBackWhileRead(t *testing.T) {
+func TestWriteIsFoundIfTheMTimeIsRestoredDuringTheRead(t *testing.T) {
 	t.Parallel()
 	n := newNode(t, "n", tree{"f": "old"})
 	if err := os.Chtimes(n.path("f"), oldDate, oldDate); err != nil {
@@ -85,9 +83,8 @@ func TestDateIsPutBackWhileRead(t *testing.T) {
 	})
 }
 
-// TestSameSizeAndDate changes files so that neither their size nor their date tells: while the daemon runs, while it
-// does not, and after a version of it that has recorded no ctime.
-func TestSameSizeAndDate(t *testing.T) {
+// The file is edited while the daemon runs, while it is stopped, and after a release that recorded no ctime.
+func TestEditWithTheSameSizeAndMTimeIsFound(t *testing.T) {
 	a, b := startNode(t, "a", nil), startNode(t, "b", nil)
 	connect(a, b)
 	ways := []string{"in place", "recreated", "renamed"}
@@ -128,9 +125,8 @@ func TestSameSizeAndDate(t *testing.T) {
 	holds(t, want, a, b)
 }
 
-// TestNewFileIsNoMove removes a file and writes another of the same size and date under another name: file systems give
-// it the inode of the first.
-func TestNewFileIsNoMove(t *testing.T) {
+// A file is removed, and another of the same size and mtime gets its inode.
+func TestNewFileWithAReusedInodeIsNoMove(t *testing.T) {
 	a, b := startNode(t, "a", nil), startNode(t, "b", nil)
 	connect(a, b)
 	long := strings.Repeat("long ", readBytes/4)
@@ -157,9 +153,8 @@ func TestNewFileIsNoMove(t *testing.T) {
 	holds(t, tree{"other": "-> 2"}, a, b)
 }
 
-// TestFleetingNameOfAnother has a name written to, and removed, that was known as that of another file before: whose it
-// was then, nobody knows.
-func TestFleetingNameOfAnother(t *testing.T) {
+// A recorded name is written to and removed before any stat. By then it may have been a hard link to any file.
+func TestWriteThroughARemovedNameVoidsTheEvidence(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "a", tree{"f": "1", "other": "2"})
 	holds(t, tree{"f": "1", "other": "2"}, a)

@@ -18,9 +18,8 @@ func (n *node) date(p string) int64 {
 	return st.Mtim.Sec
 }
 
-// TestExtremeDates has files whose dates cannot be expressed in nanoseconds since 1970: a copy gets the nearest that
-// can, the file itself keeps its own, whatever is done to the copy.
-func TestExtremeDates(t *testing.T) {
+// The dates cannot be expressed in nanoseconds since 1970. The original keeps its date, whatever happens to the copy.
+func TestExtremeDatesAreClampedOnlyOnPeers(t *testing.T) {
 	t.Parallel()
 	const year2400, year1500, first, last = 13569465600, -14831769600, -9223372037, 9223372036
 	base := tree{"late": "from Outlook", "early": "from a museum"}

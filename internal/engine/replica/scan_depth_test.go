@@ -59,7 +59,7 @@ func TestTooDeepIsReportedAndLeftAlone(t *testing.T) {
 }
 
 // Node a has synced the deep paths under an earlier release, b still runs that, and c is new.
-func TestTooDeepWasSyncedBefore(t *testing.T) {
+func TestTooDeepPathOfAnEarlierReleaseIsLeftAlone(t *testing.T) {
 	level.Soak(t)
 	t.Parallel()
 	below := deepest + "/e/f"

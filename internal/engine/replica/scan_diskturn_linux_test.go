@@ -42,7 +42,7 @@ func idleThreads(t testing.TB) (n int) {
 	return n
 }
 
-func TestLastAtTheDisk(t *testing.T) {
+func TestIdleIOPriorityIsSetAndRestored(t *testing.T) {
 	turn := folder.CurrentIOPriority()
 	if turn.Fixed {
 		skip(t, "this thread's priority at the disk cannot be lowered: %+v", turn)
@@ -63,7 +63,7 @@ func TestLastAtTheDisk(t *testing.T) {
 // long makes a file of so many bytes, without holes: those are not read.
 func (n *node) long(p string, size int64) { n.t.Helper(); n.write(p, strings.Repeat("x", int(size))) }
 
-// What a scan reads comes last at the disk; what an event tells of does not.
+// Files that a walk has found are read with idle I/O priority, and files that an event has reported are not.
 func TestScansReadAtIdlePriority(t *testing.T) { // not in parallel: it looks at all threads of the process
 	level.E2E(t)
 	if folder.CurrentIOPriority().Fixed {

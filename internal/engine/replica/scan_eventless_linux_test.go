@@ -28,8 +28,8 @@ func mapByte(t *testing.T, path string) (mapped []byte, done func()) {
 	}
 }
 
-// TestMappedWritesAreSentOnClose writes to a file through a memory map alone. The second write is to a page that the
-// kernel has as written to already: it leaves no trace in the file's times.
+// The file is written only through a memory map. The second write goes to a page that is already dirty, so it does not
+// change the file's times.
 func TestMappedWritesAreSentOnClose(t *testing.T) {
 	needsLinux(t, "events for closed files")
 	t.Parallel()
@@ -52,8 +52,8 @@ func TestMappedWritesAreSentOnClose(t *testing.T) {
 	holds(t, tree{"d/f": "3"}, a, b)
 }
 
-// TestMappedWritesAreReadAtOnce has what was written through a memory map read like other changes, not after all that
-// a scan has found. On a node that only receives, it is held, for the test to look at.
+// A write through a memory map must not wait behind the files that a walk has found. The node is receive-only, so the
+// change stays held and the test can inspect it.
 func TestMappedWritesAreReadAtOnce(t *testing.T) {
 	needsLinux(t, "leases")
 	t.Parallel()
@@ -79,9 +79,8 @@ func (n *node) holdsFile(path, content string) (held bool) {
 	return held
 }
 
-// TestReportedReadsWhatWasOpen has a file reported as written to that was read while somebody had it open for writing,
-// and looks the same since: the report stands for the close of it, too.
-func TestReportedReadsWhatWasOpen(t *testing.T) {
+// The file's stat is unchanged since that read, but the event may stand for its close too.
+func TestEventRereadsAFileThatWasReadWhileOpen(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "a", tree{"f": "0"})
 	holds(t, tree{"f": "0"}, a)

@@ -9,8 +9,7 @@ import (
 	"testing"
 )
 
-// TestWaitLooksAtTheDisk changes files in ways that raise no event before it waits for them.
-func TestWaitLooksAtTheDisk(t *testing.T) {
+func TestWaitFindsChangesWithoutEvents(t *testing.T) {
 	t.Parallel()
 	base := tree{"d/linked": "0", "d/mapped": "0"}
 	a, b := startNode(t, "a", base), startNode(t, "b", nil)

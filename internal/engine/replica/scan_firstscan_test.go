@@ -17,9 +17,8 @@ func (n *node) lateScan() (begin func()) {
 	}
 }
 
-// TestNewFileBeforeTheFirstScan has a new file go to the peer while the first scan is still to come. The node does not
-// say that it is in sync until that is over.
-func TestNewFileBeforeTheFirstScan(t *testing.T) {
+// The node must still not claim to be in sync until the scan has ended.
+func TestNewFileIsSentBeforeTheFirstScan(t *testing.T) {
 	t.Parallel()
 	a, b, scan := restartedWithoutScan(t, tree{"d/x": "x"}, func(a *node) { a.write("d/x", "while away") })
 	a.write("d/new", "new")

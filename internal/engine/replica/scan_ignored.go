@@ -90,7 +90,7 @@ func (sc *scanner) missingIgnored(path string) bool {
 		sc.dropDisk(path)
 	}
 	if rec == nil || rec.Disk().Kind == 0 {
-		if h := sc.at(path).held; h.fact() == reconcile.Undoing && h.attrs == nil { // the deletion that is being undone is no news
+		if h := sc.at(path).held; h.fact() == reconcile.Undoing && h.attrs == nil { // this deletion is already known
 			return true
 		}
 		sc.unchanged(path)

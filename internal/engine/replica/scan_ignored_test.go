@@ -57,7 +57,7 @@ func (n *node) problemAt(path string) (cause string) {
 
 const rule = ignore.Name
 
-func TestRulesCountFromTheFirstScan(t *testing.T) {
+func TestRulesApplyFromTheFirstScan(t *testing.T) {
 	t.Parallel()
 	a := newNode(t, "a", tree{
 		rule: "*.log\nnode_modules/\n", "x.log": "x", "f": "f", "d/y.log": "y", "node_modules/m/i.js": "m",
@@ -77,9 +77,8 @@ func TestRulesCountFromTheFirstScan(t *testing.T) {
 	}
 }
 
-// TestRulesGoLast has a peer remove a directory bit by bit, its rule file early: what that has ignored is not to be
-// sent.
-func TestRulesGoLast(t *testing.T) {
+// A peer deletes a directory file by file, and the rule file early. The files that it ignores here must not be sent.
+func TestRuleFileIsDeletedAfterItsDirectorysFiles(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", tree{"d/" + rule: "*.log\n"})
 	settled(t, n)
@@ -124,7 +123,7 @@ func TestIgnoredByNamesTheRule(t *testing.T) {
 	}
 }
 
-func TestPatternsThatAreNone(t *testing.T) {
+func TestInvalidPatternsAreRejected(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "a", nil)
 	for _, p := range []string{"", "# x", "a\nb", "/", "[a", "   "} {
@@ -137,7 +136,6 @@ func TestPatternsThatAreNone(t *testing.T) {
 	}
 }
 
-// TestIgnoredFileKeepsItsDirectoryFromBecomingAFile has a peer put a file in the place of a directory.
 func TestIgnoredFileKeepsItsDirectoryFromBecomingAFile(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", tree{rule: "*.key\n", "d/f": "f", "d/my.key": "secret"}), startNode(t, "b", nil)

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestScanInterval(t *testing.T) {
+func TestFullScanStartsAfterTheScanInterval(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		interval, passed time.Duration

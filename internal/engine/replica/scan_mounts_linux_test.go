@@ -12,9 +12,8 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// TestOtherFileSystems has another file system mounted in the folder, before the start and later, and unmounted: what
-// it shows is not synchronised, and what it hides is not deleted.
-func TestOtherFileSystems(t *testing.T) {
+// Another file system is mounted in the folder, before the start and later, and is then unmounted.
+func TestMountedFileSystemIsNotSyncedAndDeletesNothing(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
 	a, b := newNode(t, "a", tree{"d/f": "f"}), startNode(t, "b", nil)
@@ -55,8 +54,8 @@ func TestOtherFileSystems(t *testing.T) {
 	holds(t, tree{"d/f": "b's", "e": "e", "usb/i": "i"}, a, b)
 }
 
-// TestBindMounts mounts and unmounts a directory of the folder's own file system. Neither deletes a file.
-func TestBindMounts(t *testing.T) {
+// A directory of the folder's own file system is mounted and unmounted.
+func TestBindMountDeletesNothing(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
 	a, b := newNode(t, "a", tree{"full/g": "g"}), startNode(t, "b", nil)
@@ -112,8 +111,8 @@ func TestBindMounts(t *testing.T) {
 	holds(t, want, a, b)
 }
 
-// TestSubvolume has a directory that lies on another device and is no mount, as a subvolume of btrfs.
-func TestSubvolume(t *testing.T) {
+// The directory has another device number but is no mount, like a btrfs subvolume.
+func TestSubvolumeIsReportedAndNotSynced(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
 	a, b := newNode(t, "a", tree{"sub/f": "f", "g": "g"}), startNode(t, "b", nil)

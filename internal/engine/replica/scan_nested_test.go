@@ -20,9 +20,8 @@ func (n *node) around(t *testing.T, name, state string) *node {
 	return o
 }
 
-// The second of two folders of one user of which one lies in the other is refused, whichever that is, unless it is
-// ignored.
-func TestFolderAroundASyncedOne(t *testing.T) {
+// Of two nested folders of one user, the one that starts second is refused, whether it is the inner or the outer one.
+func TestNestedFoldersAreRefusedUnlessIgnored(t *testing.T) {
 	t.Parallel()
 	in := newNode(t, "in", tree{"x": "x"})
 	in.o.StateHome = filepath.Join(t.TempDir(), "state")
@@ -65,8 +64,8 @@ func TestFolderAroundASyncedOne(t *testing.T) {
 	n.start()
 }
 
-// Where one lies in the other anyway, all that is in it is left out, whichever starts first.
-func TestSyncedFolderIsLeftOut(t *testing.T) {
+// If one folder is inside another anyway, the outer one leaves out all of it, whichever starts first.
+func TestNestedSyncedFolderIsLeftOut(t *testing.T) {
 	level.Slow(t)
 	t.Parallel()
 	for _, first := range []string{"inner", "outer"} {

@@ -41,8 +41,7 @@ func stallEventLane(r *Replica) {
 	r.scanner.eventLane.reading = &subtree{Group: reader.New(r.folder, r.loop, nil, nil).ReadGroup(make([]reader.Job, 1))}
 }
 
-// TestCheckWhileASubtreeIsRead holds that files which wait to be read with their directory are no differences.
-func TestCheckWhileASubtreeIsRead(t *testing.T) {
+func TestCheckSkipsFilesOfASubtreeThatIsBeingRead(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "a", nil)
 	settled(t, a)
@@ -51,8 +50,8 @@ func TestCheckWhileASubtreeIsRead(t *testing.T) {
 	a.wantCheck(control.CheckOptions{})
 }
 
-// TestChangesWhileASubtreeIsRead has a user act after the readers have read a subtree, and before the loop has it.
-func TestChangesWhileASubtreeIsRead(t *testing.T) {
+// A user changes files after the readers have read a subtree, and before the loop has collected it.
+func TestChangesDuringASubtreesReadAreNotLost(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", nil), startNode(t, "b", nil)
 	connect(a, b)
@@ -120,7 +119,7 @@ func TestSubtreesAreCutBetweenDirectories(t *testing.T) {
 	}
 }
 
-// TestTextsOfASubtreeAreKeptFromMemory lets neither node read a file for its store.
+// Neither node may read a file again to store its merge base.
 func TestTextsOfASubtreeAreKeptFromMemory(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"f": "first"}), startNode(t, "b", nil)

@@ -6,9 +6,8 @@ import (
 	"time"
 )
 
-// TestBackWhereAPeerPutIt has a user take a file back to the name under which a peer's version was once put in place,
-// after the peer has moved or removed it: that is no event of the node's own.
-func TestBackWhereAPeerPutIt(t *testing.T) {
+// A peer's version is put at a name, and the peer then moves or removes it. A user takes the file back to that name.
+func TestFileMovedBackIsNotTakenForAnOwnWrite(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
 		name     string

@@ -13,9 +13,8 @@ import (
 	"resonate/merkle"
 )
 
-// TestReadAndGone has a file removed, or moved, after a scan has had it read: nothing is published under a name that is
-// no more.
-func TestReadAndGone(t *testing.T) {
+// The file is removed or renamed after a walk has had it read.
+func TestFileThatIsGoneAfterItsReadIsNotPublished(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "a", tree{"f": "f", "was": "was"})
 	holds(t, tree{"f": "f", "was": "was"}, n)
@@ -38,8 +37,7 @@ func TestReadAndGone(t *testing.T) {
 	holds(t, tree{"f": "f"}, n)
 }
 
-// TestVersionGoesOnAfterARead has the synced version wait for the read of a file that is gone by then.
-func TestVersionGoesOnAfterARead(t *testing.T) {
+func TestVersionResumesWhenTheFileBeingReadIsGone(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"f": "agreed"}), startNode(t, "b", nil)
 	connect(a, b)
@@ -64,8 +62,8 @@ func TestVersionGoesOnAfterARead(t *testing.T) {
 	holds(t, tree{"f": "agreed"}, a, b)
 }
 
-// TestReadThoughItRests has a file read to its end that was to rest: it is not looked for there any more.
-func TestReadThoughItRests(t *testing.T) {
+// readUnsteady must not find the file afterwards, since it has no hashState any more.
+func TestFinishedReadEndsTheFilesRest(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "a", tree{"f": "f"})
 	holds(t, tree{"f": "f"}, n)

@@ -30,7 +30,7 @@ func (n *node) ours() control.Status {
 	return s
 }
 
-func TestOursStaysHere(t *testing.T) {
+func TestOwnStateFilesAreNotSynced(t *testing.T) {
 	t.Parallel()
 	id := merkle.NodeID{7}.String()
 	own := tree{
@@ -75,8 +75,8 @@ func TestOursStaysHere(t *testing.T) {
 	}
 }
 
-// An earlier version sends what is its own, and has what others have sent: none of it is taken, and none given.
-func TestPeerSpeaksOfOurs(t *testing.T) {
+// An earlier release sends resonate's own files, and has those that others have sent. This node takes and gives none.
+func TestStateFilesAreNotExchangedWithAnOldPeer(t *testing.T) {
 	t.Parallel()
 	mine := tree{".config/resonate/home.toml": "mine", "p/.resonate/note": "mine", ".local/state/resonate/secret": "mine"}
 	a, b := newNode(t, "a", tree{"p/f": "f", "q/f": "f"}), newNode(t, "b", tree{
@@ -128,9 +128,9 @@ func TestPeerSpeaksOfOurs(t *testing.T) {
 	same("after a recursive deletion", tree{"s/f": "f", "s/g": "g", "r/f": "f"})
 }
 
-// What an earlier version has sent stays synced, and is given to nobody any more; what becomes of it elsewhere does not
-// matter here.
-func TestOursWasSentBefore(t *testing.T) {
+// The files that an earlier release has sent stay in the tree, but no peer gets them, and changes elsewhere do not
+// apply.
+func TestStateFilesThatWereSyncedAreNoLongerSent(t *testing.T) {
 	t.Parallel()
 	const secret = ".local/state/resonate/secret"
 	a, b := newNode(t, "a", tree{"f": "f", secret: "of a"}), newNode(t, "b", nil)
@@ -169,9 +169,8 @@ func TestOursWasSentBefore(t *testing.T) {
 	}
 }
 
-// In a git work tree, git neither adds what is in StateDir nor cleans it away. A folder of an earlier version is seen
-// to at its next start.
-func TestGitLeavesOursAlone(t *testing.T) {
+// A folder of an earlier release gets this protection at its next start.
+func TestGitNeitherAddsNorCleansTheStateDir(t *testing.T) {
 	t.Parallel()
 	if _, err := exec.LookPath("git"); err != nil {
 		skip(t, "no git: %v", err)

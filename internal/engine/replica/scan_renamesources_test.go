@@ -20,7 +20,7 @@ func (n *node) wantMove(from, to string) {
 }
 
 // A scan lists the new name of a move before the events of the old name are handled.
-func TestScanIsAheadOfAMove(t *testing.T) {
+func TestMoveIsFoundIfTheScanListsItsNewNameFirst(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct{ name, from, to string }{
 		{"a directory", "z/project", "a/project"},
@@ -69,7 +69,7 @@ func TestDeletionWaitsForTheScanOfLostEvents(t *testing.T) {
 }
 
 // A program saves a file in a directory that was renamed while no daemon ran, before the first scan has found that.
-func TestEventIsAheadOfTheFirstScan(t *testing.T) {
+func TestMoveIsFoundIfAnEventPrecedesTheFirstScan(t *testing.T) {
 	t.Parallel()
 	for _, saved := range []string{"final/sub/new", "final/sub/chapter"} {
 		t.Run(saved, func(t *testing.T) {

@@ -108,7 +108,7 @@ func TestRereadFindsNewBytesWithOldTimes(t *testing.T) {
 }
 
 // While the background reader is at work the node is not in sync, and a wait for one path reads that path alone.
-func TestWaitDuringReread(t *testing.T) {
+func TestWaitDuringRereadReadsOnlyItsPath(t *testing.T) {
 	t.Parallel()
 	a, b, w := afterPowerLoss(t, tree{"d/db": "old content", "x": "x", "y": "y"})
 	a.overwriteUnseen("d/db", "NEW content")
@@ -141,7 +141,7 @@ func TestWaitDuringReread(t *testing.T) {
 }
 
 // A peer's change does not replace bytes that the background reader has not got to.
-func TestPeersChangeDuringReread(t *testing.T) {
+func TestPeersChangeWaitsForTheFilesReread(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(b *node){
 		"edit":               func(b *node) { b.write("d/db", "the peer's") },
@@ -206,7 +206,7 @@ func TestRereadContinuesAfterARestart(t *testing.T) {
 	a.start()
 }
 
-// Zeros that the re-read finds are crash crash remnants, like those that the first scan finds.
+// Files of zeros that the reread finds are crash remnants, like those that the first scan finds.
 func TestRereadFindsCrashRemnants(t *testing.T) {
 	t.Parallel()
 	base := tree{"f": "content", "g": "g"}

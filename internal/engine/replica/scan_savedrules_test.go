@@ -12,8 +12,8 @@ import (
 	"resonate/internal/folder/ignore"
 )
 
-// in16 returns ASCII in UTF-16, as PowerShell writes it.
-func in16(text string) string {
+// encodeUTF16 returns ASCII in UTF-16, as PowerShell writes it.
+func encodeUTF16(text string) string {
 	return "\xff\xfe" + strings.Join(strings.Split(text, ""), "\x00") + "\x00"
 }
 
@@ -28,16 +28,16 @@ func showToAPeer(t *testing.T, a *node) {
 	}
 }
 
-// TestRulesAsTheyAreSaved saves a rule file in one way after the other, and restarts the node each time: what it leaves
-// out is never sent, and an unusable file is reported.
-func TestRulesAsTheyAreSaved(t *testing.T) {
+// The rule file is saved in several ways, with a restart after each. Ignored files are never sent, and an unusable rule
+// file is reported.
+func TestRulesApplyHoweverTheyAreSaved(t *testing.T) {
 	t.Parallel()
-	a := startNode(t, "a", tree{rule: in16("node_modules/\r\nB*ro\r\n"), "node_modules/x": "x", "Büro": "b", "f": "f"})
+	a := startNode(t, "a", tree{rule: encodeUTF16("node_modules/\r\nB*ro\r\n"), "node_modules/x": "x", "Büro": "b", "f": "f"})
 	showToAPeer(t, a)
 	for _, row := range []struct{ name, text, reported string }{
 		{"UTF-16", "", ""},
 		{"an old code page", "node_modules/\r\nB\xfcro\r\n", "line 2 "},
-		{"8-bit text behind UTF-16", in16("node_modules/\r\n") + "B*ro\r\n", "UTF-16"},
+		{"8-bit text behind UTF-16", encodeUTF16("node_modules/\r\n") + "B*ro\r\n", "UTF-16"},
 		{"carriage returns", "node_modules/\rBüro\r", ""},
 		{"too long", "node_modules/\nBüro\n" + strings.Repeat("# long\n", ignore.MaxSize/7), "1 MiB"},
 	} {
@@ -96,9 +96,9 @@ func TestRepairOfRulesWaitsForItsClose(t *testing.T) {
 	until(t, "y is sent, and x is not", func() bool { return slices.Equal(a.synced(), []string{rule, "y"}) })
 }
 
-// TestRulesWhileTheyAreSaved stops in the middle of each way to save a rule file. Neither this node nor its peer may
-// send what the earlier rules ignore, and a new pattern applies at once.
-func TestRulesWhileTheyAreSaved(t *testing.T) {
+// The test stops in the middle of each way to save a rule file. Neither this node nor its peer may send what the
+// earlier rules ignore, and a new pattern applies at once.
+func TestHalfSavedRulesExposeNothing(t *testing.T) {
 	t.Parallel()
 	for name, part := range map[string]string{"emptied": "", "cut short": "new\n", "removed": ""} {
 		t.Run(name, func(t *testing.T) {
@@ -139,14 +139,14 @@ func TestRulesWhileTheyAreSaved(t *testing.T) {
 	}
 }
 
-// TestOwnRulesAsTheyAreSaved has somebody edit this machine's own patterns in another editor.
-func TestOwnRulesAsTheyAreSaved(t *testing.T) {
+// This machine's own patterns are saved as UTF-16, and with invalid UTF-8, which is reported.
+func TestOwnPatternsInOtherEncodingsStillApply(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "a", tree{"f": "f"})
 	showToAPeer(t, a)
 	var path string
 	a.inLoop(func(r *Replica) { path, _, _ = r.rules.OwnProblem() })
-	for text, reported := range map[string]string{in16("*.tmp\r\n"): "", "# mine\n*.t\xfcp\n": "line 2 "} {
+	for text, reported := range map[string]string{encodeUTF16("*.tmp\r\n"): "", "# mine\n*.t\xfcp\n": "line 2 "} {
 		if err := a.end(); err != nil {
 			t.Fatal(err)
 		}
@@ -165,8 +165,8 @@ func TestOwnRulesAsTheyAreSaved(t *testing.T) {
 	}
 }
 
-// TestInvalidRulesSendNothing spoils a rule file with the very line that ignores a new file. Both machines stop, and a
-// repair on the other one, which drops that line, does not send the file either.
+// The line that ignores a new file also makes the rule file invalid. Both machines stop syncing the directory. A repair
+// on the other machine, which drops that line, must not send the file either.
 func TestInvalidRulesSendNothing(t *testing.T) {
 	t.Parallel()
 	for name, file := range map[string]string{"own file": "d/" + rule, "included file": "d/" + ignore.GitName} {
@@ -176,7 +176,7 @@ func TestInvalidRulesSendNothing(t *testing.T) {
 			b := startNode(t, "b", tree{})
 			connect(a, b)
 			settled(t, a, b)
-			a.write(file, "old\n"+in16("secret\r\n")[2:])
+			a.write(file, "old\n"+encodeUTF16("secret\r\n")[2:])
 			until(t, "both report it", func() bool { return a.problemAt(file) != "" && b.problemAt(file) != "" })
 			a.write("d/secret", "a's")
 			a.write("d/f", "edited")
@@ -199,9 +199,8 @@ func TestInvalidRulesSendNothing(t *testing.T) {
 
 const latin1Rules = "old\n# f\xfcr\n"
 
-// TestDirectoryWithInvalidRulesIsRenamed checks that the rename does not arrive as a deletion. b has a file that only
-// its own pattern for the old name keeps private.
-func TestDirectoryWithInvalidRulesIsRenamed(t *testing.T) {
+// Node b has a file that only its own pattern for the old name keeps private.
+func TestRenameOfADirectoryWithInvalidRulesIsNoDeletion(t *testing.T) {
 	t.Parallel()
 	for _, when := range []string{"live", "away", "stopped"} {
 		t.Run(when, func(t *testing.T) {
@@ -246,7 +245,7 @@ func TestDirectoryWithInvalidRulesIsRenamed(t *testing.T) {
 }
 
 // A peer that deletes an invalid rule file has not seen what the file kept on this machine.
-func TestInvalidRulesAreDeletedByAPeer(t *testing.T) {
+func TestPeersDeletionOfInvalidRulesExposesNothing(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"d/" + rule: "secret\n" + latin1Rules}), startNode(t, "b", nil)
 	connect(a, b)
@@ -285,7 +284,7 @@ func TestInvalidRulesHideNoFileOfALazyNode(t *testing.T) {
 
 // A move drops the rules of a directory, so anybody's next question reads its rule file, before the event for an edit
 // of that file is handled. The edit must still count as a change.
-func TestRulesAreEditedRightAfterAMove(t *testing.T) {
+func TestEditOfRulesRightAfterAMoveIsPublished(t *testing.T) {
 	t.Parallel()
 	for name, row := range map[string]struct{ rules, file string }{
 		"a repair": {latin1Rules, "new"}, "a removed pattern": {"old\ntheirs\n", "theirs"},

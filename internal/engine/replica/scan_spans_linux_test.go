@@ -75,9 +75,8 @@ func bytesRead(t *testing.T) (n int) {
 	return n
 }
 
-// TestMountedWriteIsReadAlone changes bytes of a long file through the mount, and counts what is read until that is
-// published. It runs by itself: others read, too.
-func TestMountedWriteIsReadAlone(t *testing.T) {
+// The test counts the bytes that the process reads until the edit is published, so it does not run in parallel.
+func TestOnlyRangesWrittenInTheMountAreRead(t *testing.T) {
 	needsLinux(t, "leases")
 	const size = 16 << 20
 	a := startNode(t, "a", nil)
@@ -112,9 +111,8 @@ func TestMountedWriteIsReadAlone(t *testing.T) {
 	})
 }
 
-// TestMountAndOthersWrite changes a file through the mount and past it, in any order, and compares what is known of it
-// with what it holds.
-func TestMountAndOthersWrite(t *testing.T) {
+// The writes come in any order, and the known block list is compared with the file's content.
+func TestBlocksStayCorrectWithWritesInAndOutsideTheMount(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
 	const size = 3 << 20
@@ -194,9 +192,8 @@ func readAsFound(t *testing.T, n *node, path string) merkle.BlockList {
 	return nil
 }
 
-// TestOpenFileIsKnownForNow has a file be read while a program has it mapped. That may write to it again, and leave the
-// times as they are.
-func TestOpenFileIsKnownForNow(t *testing.T) {
+// The program may have mapped the file, and can then write to it again without changing its times.
+func TestRecordOfAFileReadWhileOpenIsNotTrusted(t *testing.T) {
 	needsLinux(t, "leases")
 	t.Parallel()
 	a := startNode(t, "a", tree{"f": "0"})

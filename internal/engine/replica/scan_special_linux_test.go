@@ -15,9 +15,8 @@ import (
 	"resonate/internal/test/level"
 )
 
-// TestSpecialFiles has what cannot be synchronised in the folder: it is reported, stays where it is, and hinders
-// nothing else.
-func TestSpecialFiles(t *testing.T) {
+// They must not keep anything else from syncing.
+func TestSpecialFilesAreReportedAndLeftAlone(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
 		name string
@@ -103,9 +102,8 @@ func TestSpecialFiles(t *testing.T) {
 	}
 }
 
-// TestPipeWhereADirectoryWas has a peer bring back something in a directory that was deleted here, where a pipe stands
-// now.
-func TestPipeWhereADirectoryWas(t *testing.T) {
+// A peer edits a file in a directory that a pipe has replaced here.
+func TestVersionWaitsForAPipeInItsDirectorysPlace(t *testing.T) {
 	t.Parallel()
 	a, b, w := apart(t, tree{"d/f": "1"})
 	a.remove("d")

@@ -8,9 +8,8 @@ import (
 	"time"
 )
 
-// TestBuiltDirectoryIsNotListed holds that a node knows a directory that is as it has built it: to look for what is
-// gone costs as much as there is in it.
-func TestBuiltDirectoryIsNotListed(t *testing.T) {
+// The node knows the contents of a directory that it has just built, and a listing would cost time for each entry.
+func TestUnchangedStagedDirectoryIsNotListed(t *testing.T) {
 	t.Parallel()
 	a, b := newNode(t, "a", tree{"d/f": "content"}), startNode(t, "b", nil)
 	old := time.Unix(1_700_000_000, 0)
@@ -38,9 +37,8 @@ func TestBuiltDirectoryIsNotListed(t *testing.T) {
 	})
 }
 
-// TestGoneBeforeItsDirectoryIsWatched has a file go without an event of its own. The node then sets the mtime of the
-// directory back, before the watcher reports that.
-func TestGoneBeforeItsDirectoryIsWatched(t *testing.T) {
+// The deletion raises no event, and the node resets the directory's mtime before the watcher reports the directory.
+func TestDeletionBeforeItsDirectoryIsWatchedIsFound(t *testing.T) {
 	t.Parallel()
 	base := tree{"d/gone": "1", "d/stays": "2"}
 	a, b := startNode(t, "a", base), startNode(t, "b", nil)
@@ -58,9 +56,8 @@ func TestGoneBeforeItsDirectoryIsWatched(t *testing.T) {
 	holds(t, tree{"d/stays": "2"}, a, b)
 }
 
-// TestTimedAfterASwap has two directories change places just before the mtime of one is set here: what is gone from
-// either is found anyway.
-func TestTimedAfterASwap(t *testing.T) {
+// Two directories change places just before the node sets the mtime of one of them.
+func TestDeletionsAreFoundInSwappedDirectories(t *testing.T) {
 	a, b := startNode(t, "a", tree{"d/one": "1", "f/two": "2"}), startNode(t, "b", nil)
 	connect(a, b)
 	holds(t, tree{"d/one": "1", "f/two": "2"}, a, b)

@@ -7,8 +7,8 @@ import (
 	"resonate/internal/test/level"
 )
 
-// TestWhatComesBackIsLookedAt takes away what a peer's change has put there, lets that be published, and puts it back.
-func TestWhatComesBackIsLookedAt(t *testing.T) {
+// A user removes a received file, and puts it back after the deletion was published.
+func TestReceivedFileThatComesBackIsScanned(t *testing.T) {
 	level.Slow(t)
 	t.Parallel()
 	for _, row := range []struct {

@@ -10,9 +10,8 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// TestAttributesAreLookedAtNoLaterThanRead sees that what is recorded of a file that came in does not claim to know
-// what a user did to it after that.
-func TestAttributesAreLookedAtNoLaterThanRead(t *testing.T) {
+// The record of a received file must not claim that its attributes were read after a user could have changed them.
+func TestRecordDoesNotCoverLaterAttributeChanges(t *testing.T) {
 	needsLinux(t, "events that tell a rename into the folder from a write")
 	a, b := startNode(t, "a", tree{"f": "base"}), startNode(t, "b", nil)
 	connect(a, b)

@@ -2,8 +2,8 @@ package replica
 
 import "testing"
 
-// TestWatchesWhileItLoads checks when Open starts the watcher, and that Close ends it without a Run.
-func TestWatchesWhileItLoads(t *testing.T) {
+// Close must end the watcher even without a Run.
+func TestOpenStartsTheWatcherAndCloseEndsIt(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "a", tree{"d/f": "before"})
 	settled(t, a)
