@@ -10,20 +10,27 @@ import (
 	"resonate/pkg/appfiles"
 )
 
-// A peer's bundle stays with the version of its directory as long as that can be staged, and the files are written
-// straight from it. Otherwise the bundle is opened: each file becomes a separate incoming version. For a directory with
-// several bundles, see receive_morebundles.go.
+// A peer sends the small files of a directory in a bundle, which is one compact list in the directory's announcement.
+// As long as the directory can be staged (assembled under a temporary name), the bundle stays attached to the
+// directory's incoming version. Its files then have no queues of their own, and are written straight from it
+// (receive_bundle.go).
+//
+// If any file needs separate treatment, the bundle is opened: each file becomes an ordinary incoming version.
+// receive_morebundles.go handles directories with several bundles.
 
-// An inBundle is the files that came with a directory.
+// An inBundle is a bundle that a peer has sent. It has at least one file, and its slices have one item for each file.
 type inBundle struct {
-	files    merkle.Bundle
-	paths    []string
-	contents [][]byte        // nil: they are to be fetched
-	from     []*peer         // that have announced just these files
-	order    *unitorder.Item // if they are in a repository
+	files merkle.Bundle
+	paths []string
+	// contents is nil if the peer did not include the contents, which then have to be fetched.
+	contents [][]byte
+	// from has the peers that have announced exactly these files.
+	from []*peer
+	// order is the bundle's place in the order of its git repository, or nil outside of one.
+	order *unitorder.Item
 }
 
-// has reports whether a name is in a bundle, which may be nil.
+// has reports whether b contains a file with the given name. b may be nil.
 func (b *inBundle) has(name string) (found bool) {
 	if b.spans(name, name) {
 		_, found = b.files.Find(name)
@@ -50,7 +57,7 @@ func (b *inBundle) equals(c *inBundle) bool {
 	})
 }
 
-// version returns the file at path, which is in the bundle, as a version of its own.
+// version returns a separate incoming version for the file at path, which must be in b.
 func (b *inBundle) version(path string) *incoming {
 	_, name := merkle.SplitPath(path)
 	i, _ := b.files.Find(name)
@@ -61,7 +68,7 @@ func (b *inBundle) version(path string) *incoming {
 	return in
 }
 
-// attach makes a bundle part of a version that is queued.
+// attach adds the bundle b to in, the queued version of its directory, and counts its files in the progress.
 func (bl *backlog) attach(in *incoming, b *inBundle) {
 	in.bundle = b
 	if u, _ := appfiles.InRepository(b.paths[0]); u.Kind == appfiles.Git {
@@ -77,18 +84,20 @@ func (bl *backlog) attach(in *incoming, b *inBundle) {
 	}
 }
 
-// detach takes the bundle from a version, and returns it.
+// detach undoes attach, and returns the bundle. The caller must apply or queue the files, unless they are obsolete.
 func (bl *backlog) detach(in *incoming) *inBundle {
 	b := in.bundle
 	in.bundle = nil
-	b.order.Remove(true) // or enqueueEach follows
+	// The files count as applied. If they are not, enqueueEach revokes the proofs that relied on them.
+	b.order.Remove(true)
 	delete(bl.bundlesIn, in)
 	bl.bundledContents = nil
 	bl.received.Withdraw(progress.OfBundle(b.files))
 	return b
 }
 
-// openBundle makes each file of a bundle a separate version. An applyGroup with that directory is then dissolved.
+// openBundle detaches the bundle of in, if it has one, and queues its files as separate versions. If the directory was
+// renamed meanwhile, the files are dropped instead. An applyGroup that contains the directory is dissolved later.
 func (bl *backlog) openBundle(in *incoming) {
 	if in.bundle == nil {
 		return
@@ -99,7 +108,7 @@ func (bl *backlog) openBundle(in *incoming) {
 	}
 }
 
-// enqueueEach queues some files of a bundle one by one.
+// enqueueEach queues the files of b at paths as separate versions. They share acks, which must already count them.
 func (bl *backlog) enqueueEach(b *inBundle, paths []string, acks []ack) {
 	if b.order != nil {
 		bl.inbox.Invalidate(b.paths[0])
@@ -111,7 +120,7 @@ func (bl *backlog) enqueueEach(b *inBundle, paths []string, acks []ack) {
 	}
 }
 
-// bundledElsewhere returns the directory whose bundle brings a content, or "".
+// bundledElsewhere returns a directory whose attached bundle has a file with the given content, or "".
 func (bl *backlog) bundledElsewhere(content merkle.Hash) string {
 	if bl.bundledContents == nil && len(bl.bundlesIn) > 0 {
 		bl.bundledContents = make(map[merkle.Hash]string)
@@ -124,7 +133,8 @@ func (bl *backlog) bundledElsewhere(content merkle.Hash) string {
 	return bl.bundledContents[content]
 }
 
-// notAdopted returns the paths of a bundle, without those that a new node has in that very version.
+// notAdopted returns the paths of b that have to be queued. Usually that is all of them. A new node may have adopted
+// the peer's versions for its own equal files, and then skips each idle path whose synced entry equals the bundled one.
 func (bl *backlog) notAdopted(b *inBundle) (paths []string) {
 	if !b.from[0].Leads(dirOf(b.paths[0])) {
 		return b.paths

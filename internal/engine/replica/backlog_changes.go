@@ -6,9 +6,10 @@ import (
 	"resonate/pkg/appfiles"
 )
 
-// This file answers what a local change waits for.
+// This file finds out what an unpublished local change waits for: a move, a lock, or a check for a restored backup. The
+// answers become facts of the path (backlog_facts.go).
 
-// awaitsMove reports whether the change of a path waits for a move, or for the decision on one.
+// awaitsMove reports whether the local change at path is part of a move, or may turn out to be.
 func (bl *backlog) awaitsMove(path string) bool {
 	return bl.renames.Covers(path) || bl.at(path).is(provisional) || bl.goneDirs.byPath[path] != nil || bl.provisionalDirAt(path) != ""
 }
@@ -23,7 +24,7 @@ func (bl *backlog) provisionalDirAt(path string) string {
 	return ""
 }
 
-// awaitedByMove returns why the move waits that a change is part of.
+// awaitedByMove returns what delays the move that includes path: the voters, a lock, or else the move's other parts.
 func (bl *backlog) awaitedByMove(path string) reconcile.Reason {
 	switch locks := bl.publishLocks.LastState(); {
 	case locks == reconcile.LocksSoon, locks == reconcile.LocksCutOff:
@@ -42,7 +43,7 @@ func (bl *backlog) lockHolder(path string) string {
 	return ""
 }
 
-// lockAwaited returns why locks delay the change of a path, or zero.
+// lockAwaited returns the reason for which a lock, a command or a move delays the local change at path, or zero.
 func (bl *backlog) lockAwaited(path string) reconcile.Reason {
 	held, ready := bl.mountLocks.Covers(path)
 	switch {
@@ -53,7 +54,8 @@ func (bl *backlog) lockAwaited(path string) reconcile.Reason {
 	case bl.publishLocks.IsLent(path), bl.own.Delays(path, bl.locksUnavailable()):
 		return reconcile.ForLock
 	case bl.awaitsMove(path):
-		return bl.awaitedByMove(path) // or the move would be sent in parts
+		// Publishing this change alone would split the move into parts.
+		return bl.awaitedByMove(path)
 	case ready:
 		return 0
 	case held:
@@ -65,7 +67,8 @@ func (bl *backlog) lockAwaited(path string) reconcile.Reason {
 // locksUnavailable reports whether changes have stopped waiting for the lock service.
 func (bl *backlog) locksUnavailable() bool { return bl.publishLocks.LastState() == reconcile.NoLocks }
 
-// awaitsReview reports whether a change waits for the review, or is in a directory that replaced a file by such a one.
+// awaitsReview reports whether c waits for the review of the changes that the first scan finds (package firstscan). It
+// also waits if the change of a directory above it does, as when that directory has replaced a file.
 func (bl *backlog) awaitsReview(c *change) bool {
 	for ; c != nil && bl.review.Open(); c = c.under {
 		if c.early && !c.burstChecked {
@@ -75,7 +78,8 @@ func (bl *backlog) awaitsReview(c *change) bool {
 	return false
 }
 
-// awaitsRestore reports whether a change waits because a restore may have begun, or its database may come from one.
+// awaitsRestore reports whether c waits because a backup may be being restored into the folder. That applies if c
+// itself looks restored, or if it is the journal of a database that is still being read.
 func (bl *backlog) awaitsRestore(c *change) bool {
 	return !c.burstChecked && (bl.backups.Delays(c.attrs, c.disk) || bl.readsRestoredDatabase(c.path))
 }
@@ -89,7 +93,8 @@ func (bl *backlog) readsRestoredDatabase(path string) bool {
 	return role == appfiles.Journal && bl.at(u.Root).is(beingRead)
 }
 
-// awaitsNewest reports whether the change of a path has its lock, and waits for peers' versions.
+// awaitsNewest reports whether the local change at path has its lock, but still waits for the peers' newest versions or
+// for its rebase onto one of them.
 func (bl *backlog) awaitsNewest(path string) bool {
 	if held, ready := bl.mountLocks.Covers(path); held {
 		return !ready
@@ -97,7 +102,8 @@ func (bl *backlog) awaitsNewest(path string) bool {
 	return bl.at(path).rebase != nil || bl.publishLocks.AwaitsNewest(path)
 }
 
-// isRenamedFile reports whether the file of c was recorded at another path. If the disk cannot tell, its content does.
+// isRenamedFile reports whether the file of c is one that was recorded at another path. Inodes are reused, so if the
+// file system cannot tell whether it is the same file, its content must equal that of the old path.
 func (bl *backlog) isRenamedFile(c *change) bool {
 	p := bl.renames.PairTo(c.path)
 	if p == nil || p.Kind == merkle.Dir || c.attrs == nil || c.disk.Inode != p.Inode {

@@ -9,14 +9,16 @@ import (
 	"resonate/pkg/fs/diskspace"
 )
 
-// This file reports the incoming versions that do not fit on the disk as one problem.
+// This file handles incoming versions that do not fit on the disk. They stay queued and are retried. The user sees them
+// as one problem, with the total space that has to be freed.
 
 const roomRemedy = "free some space, or keep fewer directories with resonate select; syncing then continues"
 
-// fullAgain is after how long without a refusal a full disk is logged again. Versions are retried more often.
+// fullAgain is how long no version must have failed for lack of space before a full disk is logged again. Retries are
+// more frequent than this, so a disk that stays full is logged once.
 const fullAgain = 5 * time.Minute
 
-// reportNoRoom notes that the version of a path does not fit, and asks the history for room.
+// reportNoRoom records that the incoming version of path does not fit, and asks the history to free space.
 func (bl *backlog) reportNoRoom(path string, full *diskspace.FullError, now time.Time) {
 	bl.pruner.Failed(full.Wanted, full)
 	cause := "the peer's version cannot be applied: " + full.Error()
@@ -41,7 +43,8 @@ func (bl *backlog) waitsForRoom(path string) bool {
 	return false
 }
 
-// missingRoom counts the files and directories that wait for room, and what has to be freed for them.
+// missingRoom returns the number of incoming entries that wait for disk space, and how much must be freed for them. It
+// includes the entries below a directory that could not be created.
 func (bl *backlog) missingRoom() (files int, lack diskspace.Shortage) {
 	var needs []diskspace.Need
 	add := func(in *incoming) {
@@ -73,7 +76,7 @@ func (bl *backlog) missingRoom() (files int, lack diskspace.Shortage) {
 	return len(needs), bl.reservations.Missing(needs)
 }
 
-// needOf returns the room for an entry, of whose content some bytes have to be written.
+// needOf returns the disk space that e needs. For a file, bytes is how much of its content must still be written.
 func needOf(e *merkle.Entry, bytes int64) diskspace.Need {
 	switch e.Kind {
 	case merkle.Dir:
@@ -84,7 +87,7 @@ func needOf(e *merkle.Entry, bytes int64) diskspace.Need {
 	return diskspace.Need{Bytes: bytes}
 }
 
-// diskFull describes all files that do not fit, by the first of them.
+// diskFull returns one error for all versions that do not fit. It names the path first, and counts the others.
 func (bl *backlog) diskFull(first string) error {
 	files, lack := bl.missingRoom()
 	if files > 1 {

@@ -7,11 +7,12 @@ import (
 	"resonate/merkle"
 )
 
-// This file defends what a user has locked against a peer's version that was made without the lock.
+// A machine that is cut off from the voters may change a file without its lock, while a user here holds that lock and
+// has the file open. This file makes sure that the lock holder's version keeps the name when such a change arrives.
 
-// keepDocument is called before a peer's version is queued. If that was made without a lock, as on a machine that was
-// cut off, and would replace or delete a file that is locked here, the file gets a new version under its lock. That
-// one wins: the deletion is undone, and the edit becomes a conflict copy.
+// keepDocument is called before in is queued. If in was made without a lock, and would replace or delete a file that a
+// user or program has locked here, keepDocument publishes the local file again under that lock. The new version wins
+// the conflict: the peer's deletion is undone, or its edit becomes a conflict copy.
 func (bl *backlog) keepDocument(in *incoming) {
 	bl.noteKept(in)
 	theirs := in.theirs
@@ -24,7 +25,8 @@ func (bl *backlog) keepDocument(in *incoming) {
 		return
 	}
 	if reconcile.Concurrent(mine, theirs) && mine.Version.Locked != 0 || bl.at(in.path).is(unpublished) {
-		return // it has such a version, or is about to
+		// The file already has a concurrent version under the lock, or is about to get one.
+		return
 	}
 	op, err := bl.begin(token)
 	if err != nil || bl.catalog.CurrentDisk(in.path).Kind == 0 {
@@ -35,7 +37,8 @@ func (bl *backlog) keepDocument(in *incoming) {
 	bl.log.Warn("a peer has changed a file that is locked here, without a lock: this version is kept", "path", in.path)
 }
 
-// ownToken returns the token of a user's or a program's lock that this node holds on a path.
+// ownToken returns the fencing token of the lock that a user or a program on this node holds on path. held is false if
+// there is none, or if it is no longer valid.
 func (bl *backlog) ownToken(path string) (_ merkle.Token, held bool) {
 	l := bl.own.Covering(path)
 	if l == nil {
@@ -44,8 +47,8 @@ func (bl *backlog) ownToken(path string) (_ merkle.Token, held bool) {
 	return merkle.Token(l.Token), l.Free || bl.locks != nil && bl.locks.Check(onePath(path), l.Token)
 }
 
-// noteKept is called before a peer's version is queued. It notes a version that was made under an explicit lock, and
-// has not seen that this node has deleted or renamed the file.
+// noteKept handles the opposite case of keepDocument: this node has deleted or renamed a file that a peer's user has
+// locked. If in is that user's version and brings the file back, noteKept tells unlockedMoves.
 func (bl *backlog) noteKept(in *incoming) {
 	v := in.theirs.Version
 	if v.Locked == 0 || v.Author == bl.self || bl.locks == nil {

@@ -9,9 +9,10 @@ import (
 	"resonate/merkle"
 )
 
-// This file gathers the facts from which reconcile.Next decides the next step of a path. It changes nothing.
+// This file gathers the facts from which reconcile.Next decides the next step of a path. It has only the cheap facts,
+// which are in memory, and changes nothing. planner_facts.go adds the expensive ones on request.
 
-// facts returns the facts that follow from the state of a path.
+// facts returns the facts of path, whose state is p, including those of its first incoming version.
 func (bl *backlog) facts(path string, p *pathState, now time.Time) reconcile.Facts {
 	f := bl.localFacts(path, p, now)
 	if in := p.first(); in != nil {
@@ -21,16 +22,19 @@ func (bl *backlog) facts(path string, p *pathState, now time.Time) reconcile.Fac
 	return f
 }
 
-// allWereAsked reports whether each member that may have the content of a version has been asked for it. What an absent
-// member is known to have seen lags behind, so a user's revert waits for all. An old copy never replaces a version
-// without the user's approval.
+// allWereAsked reports whether every member that may have the content of in has been asked for it, so that in may be
+// given up. h is the held change at the path, or nil.
+//
+// An absent member may have the content if it is known to have seen the version. That knowledge lags behind, so every
+// absent member counts if no peer is connected, or if a user is reverting h. The answer is always false if h may come
+// from an old copy of the folder, which must not replace a version without the user's approval.
 func (bl *backlog) allWereAsked(in *incoming, h *heldChange) bool {
 	return !h.ofCopy() && bl.fetcher.AskedAll(&in.want) && !anyKey(bl.members, func(n merkle.NodeID) bool {
 		return bl.isAway(n) && (len(bl.peers) == 0 || h.why().IsReverted() && !h.local() || bl.members[n].Covers(in.theirs.Version.Vector))
 	})
 }
 
-// localFacts is facts without the incoming versions.
+// localFacts returns the facts of path, without those of its incoming versions.
 func (bl *backlog) localFacts(path string, p *pathState, now time.Time) reconcile.Facts {
 	f := reconcile.Facts{
 		Path: path, Held: p.held.fact(),
@@ -56,7 +60,8 @@ func (bl *backlog) localFacts(path string, p *pathState, now time.Time) reconcil
 		if f.Change.Awaits == reconcile.ForLock {
 			f.Change.Holder = bl.lockHolder(path)
 		}
-		if bl.at(c.order.Awaited).is(unsteady) { // that may take long
+		// The change waits for a file of its unit that keeps changing, which may take long.
+		if bl.at(c.order.Awaited).is(unsteady) {
 			f.Change.Awaits = cmp.Or(f.Change.Awaits, reconcile.ForUnit)
 		}
 	}
@@ -82,10 +87,12 @@ func (bl *backlog) incomingFacts(p *pathState, in *incoming, now time.Time) reco
 	}
 	for _, next := range p.incoming[1:] {
 		order := next.theirs.Version.Vector.Compare(in.theirs.Version.Vector)
-		t.Overtaken = t.Overtaken || order == merkle.After && !next.letsPass && in.phase != phaseFlushed // else a file that keeps changing is never applied
+		// A flushed version is never overtaken. Otherwise a file that keeps changing would never be applied.
+		t.Overtaken = t.Overtaken || order == merkle.After && !next.letsPass && in.phase != phaseFlushed
 		switch {
 		case order != merkle.Same || !in.missed():
-		case next.further: // it is the same version, and asking for that again would only bring another copy
+		// next repeats this version to carry a bundle. Asking the peer again would only bring another repeat.
+		case next.further:
 			t.Overtaken = true
 		default:
 			t.Duplicate = true

@@ -2,9 +2,11 @@ package replica
 
 import "time"
 
-// This file prioritizes the downloads that a caller waits for, and drops abandoned ones. apply_fetch.go starts them.
+// This file prioritizes the downloads that a caller waits for, and removes abandoned partial downloads. apply_fetch.go
+// starts the downloads, and backlog.go describes the queues.
 
-// prioritize has the incoming versions at the covered paths fetched first, and from any peer: a caller waits for them.
+// prioritize makes the incoming versions at the covered paths urgent, because a caller waits for them. They are then
+// fetched first, and from any peer. A deletion or link keeps waiting for an earlier file only if that is covered too.
 func (bl *backlog) prioritize(covers func(string) bool) {
 	for path, p := range bl.paths.with(inbound) {
 		if !covers(path) {
@@ -16,7 +18,8 @@ func (bl *backlog) prioritize(covers func(string) bool) {
 	}
 }
 
-// prioritizeAt is prioritize for one path.
+// prioritizeAt makes the incoming versions of path urgent. It also ends their waits for earlier new files and for an
+// unmetered connection.
 func (bl *backlog) prioritizeAt(path string) {
 	bl.deletionOrder.release(path)
 	for _, in := range bl.at(path).incoming {
@@ -28,7 +31,8 @@ func (bl *backlog) prioritizeAt(path string) {
 	}
 }
 
-// prioritize ends the wait for a nearer peer or for an upload, and reports whether there was one.
+// prioritize marks the download of in as urgent. It reports whether that has ended a wait for a nearer peer or for an
+// upload, in which case the caller must resume the path.
 func (in *incoming) prioritize() bool {
 	waits := (in.want.AwaitsRelay() || in.uploader != nil) && !in.want.Urgent()
 	in.want.Prioritize()
@@ -47,8 +51,9 @@ func (bl *backlog) formerNames(path string) []string {
 	return bl.notes.FormerNames(path)
 }
 
-// dropOldParts drops the partial downloads that no fetch has resumed, or can resume. A fetch may have been given up
-// after the trees became equal. The peer's last root may be out of date, too.
+// dropOldParts removes the partial downloads that are old or no longer needed. sessionHost.RootsEqual usually removes
+// the latter. But a fetch may be given up after the trees have become equal, so this function checks again when the
+// node is idle. It waits for a second without changes, because the last root that a peer sent may be out of date.
 func (bl *backlog) dropOldParts(now time.Time) {
 	if bl.parts.Len() > 0 && bl.paths.count(inbound) == 0 && now.Sub(bl.sessions.LastChange) > time.Second && !bl.busy(changing) && bl.equalToAny() {
 		bl.parts.DropSettled(now)

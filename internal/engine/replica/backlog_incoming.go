@@ -11,73 +11,80 @@ import (
 	"resonate/merkle"
 )
 
-// An incoming is a version of a path that is waiting to be applied.
+// This file declares the incoming version, which is the item of a path's queue, and the acknowledgements that peers get
+// for it. backlog.go describes its life.
+
+// An incoming is a version of a path that waits to be applied. Usually a peer has announced it. It can also be this
+// node's synced version (own, forgottenBy), or a conflict copy that this node makes (isCopy).
 type incoming struct {
 	// What a peer has announced.
 	path       string
 	theirs     *merkle.Entry
 	dirMTime   int64
-	below      uint64    // of a directory: how many entries live below it at the peer
-	edit       bool      // it is a recent edit, and no bulk work
-	receivedAt time.Time // when
-	from       []*peer   // the peers that have announced it, the newest last
-	acks       []ack     // sent when it has been handled
-	inBatch    *inBatch  // its batch; nil: none
-	bundle     *inBundle // of a directory: the files that came with it, while they have no states of their own
-	bundled    bool      // it is a file that came in the bundle of its directory
-	further    bool      // it repeats the version of a directory, only to hold a further bundle
+	below      uint64    // for a directory: how many live entries the peer has below it
+	edit       bool      // the version is a recent edit, and not part of bulk work
+	receivedAt time.Time // when the version was queued
+	from       []*peer   // the peers that have announced it, the latest last
+	acks       []ack     // sent when the version has been handled
+	inBatch    *inBatch  // the batch that it belongs to, or nil
+	bundle     *inBundle // for a directory: the attached bundle, or nil; see backlog_bundle.go
+	bundled    bool      // the version is a file from an opened bundle
+	further    bool      // it repeats a directory's version only to carry a bundle: see receive_morebundles.go
 
 	order    *unitorder.Item // its place among the versions of its repository or database, or nil
-	database merkle.Hash     // as announced: see unitorder.Digest
+	database merkle.Hash     // the announced digest of its database's versions: see unitorder.Digest
 
-	renamed      bool // its path, or one of its batch, was moved meanwhile: see dropRenamed
-	abandoned    bool // it is a deletion whose sender has gone before its new files were here
-	aboveHorizon bool // when it was queued
+	renamed      bool // its path, or another path of its batch, has been moved since: see dropRenamed
+	abandoned    bool // it is a deletion or link whose sender left before the earlier new files had arrived
+	aboveHorizon bool // when it was queued, not all members were known to have seen it
+	counted      bool // it is included in the progress of the download
 
-	// Or it is this node's synced version.
-	own         bool  // and the disk lacked it, or some of it
-	counted     bool  // it is part of the progress
-	forgottenBy *peer // and this peer deleted it long ago
-
-	// Or it is the conflict copy of a peer's version. That peer gets it too: it may never see the conflict.
+	// own is true if theirs is this node's synced version, which the disk lacks or does not match.
+	own bool
+	// If forgottenBy is not nil, theirs is this node's synced version, and is to be deleted. That peer deleted it so long
+	// ago that it has no tombstone left to announce.
+	forgottenBy *peer
+	// isCopy is true for the conflict copy of a peer's version. The copy is announced to that peer too, which may never
+	// see the conflict itself.
 	isCopy bool
 
 	// Its content.
 	availability
 	phase   phase
-	want    fetcher.Want // in the table while the version is queued
+	want    fetcher.Want // registered with the fetcher while the version is queued
 	content placer.Content
-	away    string // the temporary name for a file that it removes
+	away    string // the temporary name for the file that the version displaces
 
-	// If its content cannot be had.
-	reported  bool      // the user was notified
-	givenUp   bool      // the user has accepted that
-	dependent bool      // it is given up with another version of its repository or database
-	earlier   *incoming // the last version before it that a peer can supply, or nil
+	// For a content that no peer supplies: see backlog_lost.go.
+	reported  bool      // the status shows the problem
+	givenUp   bool      // the user has accepted the loss
+	dependent bool      // the version is given up because another of its repository or database was
+	earlier   *incoming // the fallback: the latest earlier version that a peer can supply, or nil
 
-	// The results of earlier tries.
-	alone     bool                 // it cannot be part of a group
-	unmerged  bool                 // it was not merged under a lock, and is reconciled like any other version
-	baseless  bool                 // a merge lacks the content of the base, or another node has locked the path
-	question  *mergequery.Question // whether its authors merge it; nil: not asked
-	tries     int
-	noRoom    error // the disk was full
-	local     int   // how often it met a change made here
+	// The results of earlier attempts.
+	alone     bool                 // the version must be applied by itself, and not in a group
+	unmerged  bool                 // no merge under a lock is to be tried (again), so it is reconciled as usual
+	baseless  bool                 // a merge lacked the content of the base, or another node has locked the path
+	question  *mergequery.Question // the query whether its authors merge the conflict, or nil
+	tries     int                  // how many attempts have failed
+	noRoom    error                // the error of an attempt that found the disk full, or nil
+	local     int                  // how many attempts have yielded to a local change
 	futile    futileTries
-	obstacle  obstacle // of the last try
-	metWriter bool     // a try has found the file open for writing
+	obstacle  obstacle // what the last attempt had to wait for
+	metWriter bool     // an attempt has found the file open for writing
 }
 
-// A phase says what is being done for an incoming version, apart from getting its content.
+// A phase says which background work is being done for an incoming version. Its download has a separate state, in
+// incoming.want.
 type phase uint8
 
 const (
-	phaseQueued   phase = iota // nothing: it waits for its next step
+	phaseQueued   phase = iota // none: the version waits for its next step
 	phaseCopying               // a worker copies its content beside its path
-	phasePatching              // a worker patches a spare file
-	phaseStaged                // it is put in place with its group
+	phasePatching              // a worker patches the spare file: see receive_patch.go
+	phaseStaged                // it belongs to a group, which puts it in place
 	phaseFlushing              // its intent and content are being flushed
-	phaseFlushed               // they have just been, so it can be applied in this turn
+	phaseFlushed               // the flush has just ended, so it can be applied in this turn
 )
 
 // inProgress reports whether a version waits for work that goes on in the background.
@@ -93,7 +100,7 @@ func (p *pathState) first() *incoming {
 	return p.incoming[0]
 }
 
-// last returns the incoming version of a path that has come last, or nil.
+// last returns the last version in the queue of a path, or nil.
 func (p *pathState) last() *incoming {
 	if len(p.incoming) == 0 {
 		return nil
@@ -101,7 +108,8 @@ func (p *pathState) last() *incoming {
 	return p.incoming[len(p.incoming)-1]
 }
 
-// source returns the peer that e came from, or nil if this node has made e out of the incoming version.
+// source returns the peer that need not be told of e, the entry that results from applying in, because it announced e
+// last. It returns nil if this node has derived e from in, as by a merge or as a conflict copy.
 func (in *incoming) source(e *merkle.Entry) *peer {
 	if len(in.from) == 0 || e != in.theirs || in.isCopy {
 		return nil
@@ -109,7 +117,7 @@ func (in *incoming) source(e *merkle.Entry) *peer {
 	return in.from[len(in.from)-1]
 }
 
-// announcer returns the first peer that announced an incoming version, or nil.
+// announcer returns the first of announcers, or nil.
 func (in *incoming) announcer() *peer {
 	if len(in.from) == 0 {
 		return in.forgottenBy
@@ -117,7 +125,8 @@ func (in *incoming) announcer() *peer {
 	return in.from[0]
 }
 
-// announcers returns the peers that have announced a version, or by whose tree it counts as deleted.
+// announcers returns the peers that have announced in. For a deletion without a tombstone, it returns the peer whose
+// tree has revealed the deletion.
 func (in *incoming) announcers() []*peer {
 	if in.forgottenBy != nil {
 		return []*peer{in.forgottenBy}
@@ -125,23 +134,25 @@ func (in *incoming) announcers() []*peer {
 	return in.from
 }
 
-// missed reports whether peers have announced the version, but fetching its content has failed.
+// missed reports whether a peer has announced in, an attempt has failed, and its content is still not here.
 func (in *incoming) missed() bool { return len(in.from) > 0 && in.failed() && !in.content.Ready() }
 
-// undoHasNoSource reports whether in, which may be nil, is the synced version, and the peers have repeatedly lacked its
-// content. A user has overwritten it there too.
+// undoHasNoSource reports whether in is a synced version that is to be restored on disk, but whose content the peers
+// have repeatedly failed to supply. That happens if the file was overwritten there too. in may be nil.
 func (in *incoming) undoHasNoSource() bool {
 	return in != nil && in.own && !in.content.Ready() && in.obstacle.why == reconcile.ForSource && in.tries > fetcher.AnnouncerTries
 }
 
-// An ack answers an announcement, or an operation once all that follows from it is dealt with.
+// An ack is the acknowledgement that a peer is owed for one message. If the message has caused several versions, as a
+// bundle or a recursive deletion does, they share the ack, and the last one to finish sends it.
 type ack struct {
-	to   *peer
-	seq  uint64
-	left *int // how many versions still share it; nil: only this one
+	to  *peer
+	seq uint64
+	// left counts the unfinished versions that share the ack. It is nil if the ack is not shared.
+	left *int
 }
 
-// acknowledge queues the answers to the announcements of a version.
+// acknowledge queues the acks of in for sending, except those that an unfinished version still shares.
 func (in *incoming) acknowledge() {
 	for _, a := range in.acks {
 		if a.left != nil {
@@ -153,7 +164,7 @@ func (in *incoming) acknowledge() {
 	}
 }
 
-// shareAcks makes acknowledgements wait for n more versions, and returns them.
+// shareAcks changes acks in place so that each waits for n more versions, and returns them.
 func shareAcks(acks []ack, n int) []ack {
 	for i := range acks {
 		if acks[i].left == nil {
@@ -164,6 +175,7 @@ func shareAcks(acks []ack, n int) []ack {
 	return acks
 }
 
+// dropAcks removes the acks that are owed to p, in place.
 func dropAcks(acks []ack, p *peer) []ack {
 	kept := acks[:0]
 	for _, a := range acks {

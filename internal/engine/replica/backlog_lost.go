@@ -12,8 +12,16 @@ import (
 	"resonate/merkle"
 )
 
-// This file connects package replication to the incoming versions. A content is lost when every member has searched for
-// it in vain (backlog_search.go). If the user accepts that, the last version that can be had replaces it.
+// This file reports the versions whose content cannot be fetched, and carries out the user's decision about them. It is
+// the last stage of the procedure that backlog_sources.go describes. The list of these versions (replication.LostList)
+// survives a restart, and gives each a state:
+//
+//   - Unavailable: no connected peer has the content, but some member has not answered.
+//   - Lost: every member has searched for the content in vain.
+//   - Accepted: the user has given the version up. The last version whose content exists replaces it. If there is
+//     none, the file is deleted.
+//
+// A version leaves the list when it is applied or replaced.
 
 const (
 	causeLost  = "its content is lost: no member has it"
@@ -24,8 +32,9 @@ const (
 	remedyNoUndo     = "connect a peer that has it, or keep what is on this disk with: resonate held approve PATH"
 )
 
-// remedyForUnavailable says how to get a content that no connected peer has. holders names the members that may have
-// it, and outdated those that need an upgrade. They may have it too, and are not gone.
+// remedyForUnavailable returns the advice for a content that no connected peer has. holders names the members that may
+// have it. outdated names those that cannot connect until they are upgraded. If there are any, the advice is to upgrade
+// them, and not to remove a member.
 func remedyForUnavailable(holders, outdated []string) string {
 	other := "remove a member that is gone for good: resonate peers forget"
 	if len(outdated) > 0 {
@@ -41,8 +50,8 @@ func remedyForUnavailable(holders, outdated []string) string {
 // maxHolders is how many members a remedy names.
 const maxHolders = 3
 
-// holdersOf names members that are not connected and may have the content of a version, its author first. A peer that
-// leaves the file out does not pass it on.
+// holdersOf names the members that are not connected and may have the content of in, beginning with its author. The
+// user has to connect to one directly, because a peer in between does not pass on a file that it does not store.
 func (bl *backlog) holdersOf(in *incoming) (names []string) {
 	origin := in.theirs.Version.Origin()
 	for _, id := range bl.unasked(in) {
@@ -68,13 +77,15 @@ func (bl *backlog) isLost(in *incoming) bool {
 	return !endsByItself && in.want.Local == "" && len(bl.unasked(in)) == 0
 }
 
-// reportMissing reports a version whose content cannot be fetched. It carries out the user's decision, if there is one.
+// reportMissing lists in as unavailable or lost, and shows the problem in the status. If the user has already accepted
+// the loss, it gives the version up instead.
 func (bl *backlog) reportMissing(in *incoming) {
 	if !slices.Contains(bl.at(in.path).incoming, in) {
 		return
 	}
 	if bl.isOnlyDemanded(in) && (bl.at(in.path).demand.users == 0 || !bl.isLost(in)) {
-		return // updateDownloads ends it, and leaves nothing to decide
+		// updateDownloads cancels this download, so the user has nothing to decide.
+		return
 	}
 	if old, ok := bl.search.previous.known[in.path]; ok && in.own && in.earlier == nil && old.synced == in.theirs.Content {
 		in.earlier = &incoming{path: in.path, theirs: old.entry}
@@ -84,7 +95,8 @@ func (bl *backlog) reportMissing(in *incoming) {
 		bl.problem(in.path, causeUnavailable, remedyNoUndo)
 	case bl.search.lost.StateOf(in.path, in.theirs) == replication.Accepted:
 		bl.abandonContent(in)
-	case !in.own && len(in.from) == 0 && in.tries > triesToReport: // a local change has replaced it, and it is dropped now
+	// A local change has replaced the version, which is about to be dropped.
+	case !in.own && len(in.from) == 0 && in.tries > triesToReport:
 	case bl.isLost(in):
 		bl.search.lost.Note(in.path, in.theirs, replication.Lost)
 		bl.problem(in.path, causeLost, bl.remedyForLost(in.path))
@@ -94,7 +106,7 @@ func (bl *backlog) reportMissing(in *incoming) {
 	}
 }
 
-// hasLastGood reports whether a file is known to remain if the listed version of a path is given up.
+// hasLastGood reports whether an earlier file is known to remain at path if the missing version is given up.
 func (bl *backlog) hasLastGood(path string) bool {
 	if in := bl.at(path).first(); in != nil && in.earlier != nil {
 		return in.earlier.theirs.Live()
@@ -110,7 +122,8 @@ func (bl *backlog) remedyForLost(path string) string {
 	return remedyGone
 }
 
-// noteEarlier remembers a version that in replaces, if it is the latest such version that a peer can supply.
+// noteEarlier records old, a version that in supersedes, as the fallback in case the content of in is lost. It keeps
+// only the latest version that a peer has offered to supply. old may be nil.
 func (in *incoming) noteEarlier(old *incoming) {
 	if old == nil || in.theirs.Kind != merkle.File || old.missed() || len(old.suppliers()) == 0 {
 		return
@@ -120,7 +133,8 @@ func (in *incoming) noteEarlier(old *incoming) {
 	}
 }
 
-// abandonContent has a version replaced by the last good one, which may have to be fetched first.
+// abandonContent gives in up, after the user has accepted the loss of its content. It queues a peer's fallback version
+// ahead of in, so that this is on disk when the receiver publishes the local file again (republishLocal).
 func (bl *backlog) abandonContent(in *incoming) {
 	if old := in.earlier; old != nil && !in.own && !in.givenUp {
 		old.receivedAt = time.Now()
@@ -134,8 +148,8 @@ func (bl *backlog) abandonContent(in *incoming) {
 	bl.resume(in.path)
 }
 
-// abandonDependents gives up the versions of the same repository or database that wait for their turn. Without the
-// lost one, they would damage what is here.
+// abandonDependents gives up the waiting versions of the repository or database that in belongs to. Applied without in,
+// they would corrupt the local copy.
 func (bl *backlog) abandonDependents(in *incoming) {
 	of, _ := bl.unitOf(in.path)
 	for path, queue := range bl.paths.queues() {
@@ -151,8 +165,9 @@ func (bl *backlog) abandonDependents(in *incoming) {
 	}
 }
 
-// replaceSynced gives up the synced version of a path for a peer's earlier version. Without one it is deleted, and an
-// older file that is still on the disk is published as a new one.
+// replaceSynced gives up in, a synced version whose content is lost. It publishes the fallback version again, and
+// queues its download. Without a fallback it publishes a deletion, and the next scan treats any older file that is
+// still on disk as new.
 func (bl *backlog) replaceSynced(in *incoming) error {
 	op, err := bl.begin(merkle.Token{})
 	if err != nil {
@@ -172,8 +187,8 @@ func (bl *backlog) replaceSynced(in *incoming) error {
 	return nil
 }
 
-// forgetResolved is called when nothing is incoming, and a peer has the same tree. If all members have, no listed
-// version can come back.
+// forgetResolved empties the list of missing contents once this node has all that the members have, because no member
+// can then announce a listed version again. The caller has checked that no version is queued.
 func (bl *backlog) forgetResolved() {
 	if list := bl.search.lost.All(); len(list) > 0 && bl.catalog.Scanned() && bl.sessions.HasAllOfMembers() {
 		for _, v := range list {
@@ -182,8 +197,8 @@ func (bl *backlog) forgetResolved() {
 	}
 }
 
-// isOver reports whether the listed version of a path is no longer awaited: it was put back while no daemon ran, or no
-// member is left to announce it again.
+// isOver reports whether the list's item for path is obsolete. That is so if no work is pending there, and either the
+// file was put back while the daemon was stopped, or no other member is left to announce the version again.
 func (bl *backlog) isOver(path string) bool {
 	isBack := bl.search.lost.StateOf(path, bl.tree.Get(path)) != "" && bl.catalog.CurrentDisk(path).Kind == merkle.File
 	return !bl.at(path).is(inbound|unpublished) && (isBack || len(bl.otherMembers()) == 0)
@@ -199,7 +214,8 @@ func (bl *backlog) lostAt(covers func(string) bool) error {
 	return nil
 }
 
-// staysLost reports whether in, which may be nil, is reported as lost, and no news has ended its pause since.
+// staysLost reports whether in is reported as lost, and nothing has happened since that would justify a retry. in may
+// be nil.
 func (bl *backlog) staysLost(in *incoming) bool {
 	paused := in.awaitsSource() && !in.obstacle.until.IsZero() && in.want.Local == ""
 	return paused && in.reported && bl.search.lost.StateOf(in.path, in.theirs) == replication.Lost
@@ -209,29 +225,34 @@ func (bl *backlog) lostError(in *incoming) error {
 	return fmt.Errorf("%s: %w (%s)", in.path, control.ErrContentLost, bl.remedyForLost(in.path))
 }
 
-// awaitsSource reports whether in, which may be nil, has found no peer with its content.
+// awaitsSource reports whether the last fetch of in has found no peer with its content. in may be nil.
 func (in *incoming) awaitsSource() bool {
 	return in != nil && in.obstacle.why == reconcile.ForSource && !in.content.Ready()
 }
 
-// isOnlyDemanded reports whether a download ends with the demand for it.
+// isOnlyDemanded reports whether a lazy node downloads in only because the file is demanded (mountview_demands.go). The
+// download is canceled when the demand ends.
 func (bl *backlog) isOnlyDemanded(in *incoming) bool {
 	return in.own && bl.at(in.path).is(demanded) && !bl.staysWanted(in.path, in.theirs)
 }
 
-// A previous is an earlier version of a file that is not downloaded.
+// A previous is an earlier version of a file that a lazy node has not downloaded. Programs get it instead of the synced
+// version while no peer can supply that (mountview_previous.go).
 type previous struct {
-	entry  *merkle.Entry
-	synced merkle.Hash // the content for which it stands in
+	entry *merkle.Entry
+	// synced is the content of the synced version that entry substitutes for.
+	synced merkle.Hash
 }
 
-// previousVersions is the loop's state of these, by path.
+// previousVersions has the previous versions of a lazy node, by path. Only the loop uses it.
 type previousVersions struct {
 	known map[string]previous
-	read  map[string]bool // programs may have them open
+	// read has the paths whose previous version a program may have open.
+	read map[string]bool
 }
 
-// notePrevious remembers old, which a peer is likely to have, if it is an earlier version than synced.
+// notePrevious records old as the previous version of path, if this node is lazy and old is an ancestor of synced with
+// another content. The caller knows that a peer is likely to have the content of old.
 func (bl *backlog) notePrevious(path string, old, synced *merkle.Entry) {
 	isFile := func(e *merkle.Entry) bool { return e.Live() && e.Kind == merkle.File }
 	if !bl.o.Lazy || !isFile(old) || !isFile(synced) || old.Content == synced.Content {
@@ -242,5 +263,6 @@ func (bl *backlog) notePrevious(path string, old, synced *merkle.Entry) {
 	}
 }
 
-// triesToReport is after how many failed fetches, or about five seconds, the status shows a problem.
+// triesToReport is how many fetches of a version may fail before the status shows a problem. They take about five
+// seconds.
 const triesToReport = 9

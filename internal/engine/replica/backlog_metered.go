@@ -7,13 +7,15 @@ import (
 	"resonate/internal/reconcile"
 )
 
-// Package transfer refuses large downloads over a metered connection. Such a version is reported like one that does not
-// fit on the disk, so that no other change waits for it, and the folder is not in sync.
+// Package transfer refuses large downloads over a metered connection. This file makes such a version wait. Like one
+// that does not fit on the disk, it is reported as a problem, so no other change waits for it, and the folder does not
+// count as in sync.
 
-// awaitUnmetered makes a version wait until something ends its pause: RetryDownloads, a new announcer, or a caller.
+// awaitUnmetered pauses in without a time limit. RetryDownloads, a new announcement or a waiting caller ends the pause.
 func (bl *backlog) awaitUnmetered(in *incoming, now time.Time) {
 	const never = 100 * 365 * 24 * time.Hour
-	if in.want.Urgent() { // a caller has come since the fetch began
+	// A caller has begun to wait for the version since the fetch started, so the limit no longer applies.
+	if in.want.Urgent() {
 		return
 	}
 	in.pause(reconcile.ForMetered, now.Add(never))
@@ -22,9 +24,10 @@ func (bl *backlog) awaitUnmetered(in *incoming, now time.Time) {
 	bl.clearOtherAttempts(meteredOwner, in.path)
 }
 
-// endMeteredWait lets a version be tried again, and reports whether it has waited for an unmetered connection.
+// endMeteredWait ends the wait of in for an unmetered connection, and reports whether there was one.
 func (bl *backlog) endMeteredWait(in *incoming) bool {
-	bl.problems.Clear(meteredOwner, in.path) // it may be that of an earlier version
+	// The problem is cleared in any case, because it may belong to an earlier version of the path.
+	bl.problems.Clear(meteredOwner, in.path)
 	waited := in.obstacle.why == reconcile.ForMetered
 	if waited {
 		in.obstacle = obstacle{}

@@ -7,19 +7,25 @@ import (
 	"resonate/internal/reconcile"
 )
 
+// This file records why an incoming version cannot go on, and when to try it again. backlog.go describes the queues.
+
 // An obstacle is what an incoming version waits for. The zero value says that it can go on.
 //
 // The planner finds most obstacles before a step is taken. One that shows only during the step is returned as its
 // error.
 type obstacle struct {
-	why   reconcile.Reason
-	path  string    // it is resumed when this path changes
-	until time.Time // or then
-	stuck bool      // it does not go on by itself: status and wait report it
-	cause error     // for the user, where the reason alone does not tell
+	why reconcile.Reason
+	// path, if set, is the path that the version waits for. The version is retried when that path is resumed.
+	path string
+	// until, if set, is the time of the next attempt.
+	until time.Time
+	// stuck is true if the wait is not expected to end by itself. The commands status and wait then report it.
+	stuck bool
+	// cause explains the wait to the user if why is not enough. It may be nil.
+	cause error
 }
 
-// waitFor returns the obstacle of a version for which something at a path must happen first.
+// waitFor returns the obstacle of a version that must wait for the work at another path.
 func waitFor(path string) obstacle { return obstacle{why: reconcile.ForPath, path: path} }
 
 // asWait returns an obstacle as users see it.
@@ -34,13 +40,15 @@ func (o obstacle) asWait() reconcile.Wait {
 func (o obstacle) exists() bool  { return o.why != 0 }
 func (o obstacle) Error() string { return "waits for " + o.path }
 
-// waitAgain is the time after which a waiting version is retried anyway.
+// waitAgain is the interval at which a waiting version is retried even if no event has resumed it.
 const waitAgain = time.Second
 
-// errChangedHere reports that a path differs from its record. That local change is published first.
+// errChangedHere reports that a path differs from its record. The local change must be published before an incoming
+// version can be applied there.
 var errChangedHere = catalog.ErrChanged
 
-// awaitPath makes a version wait for a change at another path.
+// awaitPath makes in wait until path is resumed. If the version at path has failed, or is reported as waiting for a
+// program, in inherits that state, so that the user sees both.
 func (bl *backlog) awaitPath(in *incoming, path string, now time.Time) {
 	in.obstacle.path = path
 	other := bl.at(path)
@@ -55,20 +63,22 @@ func (bl *backlog) awaitPath(in *incoming, path string, now time.Time) {
 	} else {
 		other.awaitedBy[in.path] = true
 	}
-	if !bl.at(in.path).is(retrying) { // that change may have happened already
+	// The awaited change may have happened already, and then nothing would resume the version.
+	if !bl.at(in.path).is(retrying) {
 		bl.retryAt(in.path, now.Add(waitAgain), now)
 	}
 }
 
-// pause delays the next try of a version until a time.
+// pause delays the next attempt at in until the given time. It sets no timer: the receiver does that when it next
+// examines the path.
 func (in *incoming) pause(reason reconcile.Reason, until time.Time) {
 	in.obstacle.why, in.obstacle.until = reason, until
 }
 
-// endPause lets a version be tried at once.
+// endPause allows the next attempt at once. The caller must also resume the path.
 func (in *incoming) endPause() { in.obstacle.until = time.Time{} }
 
-// failed reports whether a try of a version has failed, or an obstacle has kept it waiting for long.
+// failed reports whether an attempt at in has failed, or in is stuck behind an obstacle.
 func (in *incoming) failed() bool { return in.tries > 0 || in.obstacle.stuck }
 
 // yieldToUser delays a version, with backoff, so that a local change of its path is published first.

@@ -10,9 +10,15 @@ import (
 	"resonate/merkle"
 )
 
-// This file adds versions to the queue of a path, and takes them out.
+// This file adds versions to the queue of a path, and removes them. It keeps the fetcher, the order of deletions and
+// the order of units consistent with the queues. backlog.go describes the whole.
 
-// enqueue queues a version that a peer has announced.
+// enqueue adds in to the queue of its path. The outcome depends on the last version in that queue:
+//
+//   - If in is the same or older, it is not queued. The last version takes over its acks, and if the two are the same,
+//     also its announcers.
+//   - If in is newer, and no work has begun on the last version, in replaces it and takes over its acks.
+//   - Otherwise in is appended.
 func (bl *backlog) enqueue(in *incoming) {
 	bl.keepDocument(in)
 	in.aboveHorizon = !bl.catalog.Horizon().Covers(in.theirs.Version.Vector)
@@ -37,6 +43,7 @@ func (bl *backlog) enqueue(in *incoming) {
 			in.noteEarlier(last)
 		}
 		switch {
+		// These versions must neither absorb in nor be replaced by it.
 		case bl.paths.undoes(last), last.renamed, last.own && in.forgottenBy != nil:
 		case order == merkle.Same && in.theirs.Hash() == last.theirs.Hash(), order == merkle.Before:
 			last.acks = append(last.acks, in.acks...)
@@ -65,17 +72,20 @@ func (bl *backlog) enqueue(in *incoming) {
 		}
 	}
 	bl.paths.setIncoming(in.path, append(queue, in))
-	bl.unavailable.retry(bl.at(in.path).first()) // it may have to give way
+	// If the first version is paused for lack of a source, the new one may now replace it.
+	bl.unavailable.retry(bl.at(in.path).first())
 	bl.deletionOrder.add(in)
 	bl.joinUnit(in)
 	bl.fetcher.Add(&in.want, in.path, in.theirs)
-	if in.counted = in.own || !merkle.SameEntry(bl.tree.Get(in.path), in.theirs); in.counted { // a peer may announce it twice
+	// A peer may announce a version that is already synced, which must not count in the progress again.
+	if in.counted = in.own || !merkle.SameEntry(bl.tree.Get(in.path), in.theirs); in.counted {
 		bl.received.Announce(progress.Of(in.theirs))
 	}
 	bl.resume(in.path)
 }
 
-// reinstate restores the synced version of a held path. The local file goes to the history.
+// reinstate begins to revert the held change at path, by queuing the synced version. When that is applied, the local
+// file moves to the history.
 func (bl *backlog) reinstate(path string) {
 	h := bl.at(path).held
 	if h == nil || h.Reverting {
@@ -95,31 +105,34 @@ func (bl *backlog) fetchFirst(path string, data []byte) {
 	bl.resume(path)
 }
 
-// syncedVersion returns the synced version of a path as an incoming one, to be put on disk.
+// syncedVersion returns an incoming version that puts the synced entry of path on disk. It does not queue it.
 func (bl *backlog) syncedVersion(path string) *incoming {
 	e := bl.tree.Get(path)
 	want := fetcher.Want{Blocks: bl.catalog.BlocksOf(path, e.Content)}
 	return &incoming{path: path, theirs: e, want: want, own: true, receivedAt: time.Now()}
 }
 
-// withdraw cancels putting the synced version of a path on disk.
+// withdraw removes the synced version of path from its queue, and discards what was fetched for it.
 func (bl *backlog) withdraw(path string) {
 	for _, in := range slices.Clone(bl.at(path).incoming) {
 		if in.own {
 			bl.unfetch(in)
-			in.acknowledge() // older versions that were announced meanwhile
+			// It may have taken over the acks of older versions that peers announced meanwhile.
+			in.acknowledge()
 			bl.drop(in)
 		}
 	}
 	bl.resume(path)
 }
 
-// drop takes an incoming version out of its queue.
+// drop removes in from its queue, cancels its download, and lets the versions that are ordered behind it go on. It
+// neither acknowledges in nor removes its temporary file.
 func (bl *backlog) drop(in *incoming) {
 	bl.closeToOpen.Touch(in.path)
 	bl.fetcher.Remove(&in.want)
 	bl.endFutile(in)
-	if in.reported && (len(in.from) == 0 || slices.ContainsFunc(in.from, bl.isConnected)) { // else it comes back
+	// If all announcers are disconnected, the version returns with them, and so stays listed as missing.
+	if in.reported && (len(in.from) == 0 || slices.ContainsFunc(in.from, bl.isConnected)) {
 		bl.search.lost.Resolve(in.path)
 	}
 	queue := slices.DeleteFunc(bl.at(in.path).incoming, func(o *incoming) bool { return o == in })
@@ -131,7 +144,8 @@ func (bl *backlog) drop(in *incoming) {
 	bl.deletionOrder.remove(in)
 }
 
-// enqueueAnnounced is enqueue for a version that the peers in in.from have announced.
+// enqueueAnnounced queues a version that the peers in in.from have announced. It first passes the announcement to the
+// features that track what peers have.
 func (bl *backlog) enqueueAnnounced(in *incoming) {
 	for _, p := range in.from {
 		p.NoteVersion(in.path, in.theirs)
@@ -142,7 +156,8 @@ func (bl *backlog) enqueueAnnounced(in *incoming) {
 	}
 	bl.lostVersions.Announced(in.path, in.theirs)
 	bl.newcomer.Announced(in.path, in.theirs)
-	bl.fetcher.EndPrefetch(in.path, in.theirs.Content) // a version that needs it waits later
+	// The prefetch is ended now. A version that needs its blocks waits for them when it is fetched.
+	bl.fetcher.EndPrefetch(in.path, in.theirs.Content)
 	if bl.catalog.IsWithheld(in.path) && merkle.SameEntry(bl.tree.Get(in.path), in.theirs) {
 		for _, p := range in.suppliers() {
 			bl.withheld.retry(in.path, p)
@@ -155,9 +170,12 @@ func (bl *backlog) enqueueAnnounced(in *incoming) {
 	bl.enqueue(in)
 }
 
-// enqueueForgotten deletes the synced version of a path if a peer deleted it long ago, and now announces in, a later
-// version. That version has not seen the dropped tombstone, and would conflict. A lazy peer cannot tell: it also drops
-// the loser of a conflict. Its version waits for a peer that can.
+// enqueueForgotten prevents a false conflict on a node that was restored from a backup. A peer may have deleted the
+// synced version long ago, dropped the tombstone, and then created the path again as in. The two versions now look
+// concurrent. So enqueueForgotten queues the missed deletion ahead of in.
+//
+// A lazy peer is no evidence of such a deletion, because it also drops the loser of a conflict. Its version is delayed
+// instead, so that a peer with all files can announce it too.
 func (bl *backlog) enqueueForgotten(in *incoming) {
 	p, mine := in.from[0], bl.tree.Get(in.path)
 	if !mine.Live() || !reconcile.Concurrent(mine, in.theirs) || !bl.backups.MayBeOutdated(p, in.path, mine) {
@@ -167,7 +185,8 @@ func (bl *backlog) enqueueForgotten(in *incoming) {
 	lost := in.theirs.Version.Vector.Of(bl.self) > mine.Version.Vector.Of(bl.self)
 	queued := bl.at(in.path).first()
 	switch {
-	case queued != nil && merkle.SameEntry(queued.theirs, in.theirs): // p joins its sources: see ResolvedBefore
+	// The version is queued already, and p only becomes another announcer of it: see ResolvedBefore.
+	case queued != nil && merkle.SameEntry(queued.theirs, in.theirs):
 	case bl.lazy[p.ID]:
 		in.pause(reconcile.ForRetry, time.Now().Add(fullPeerTime))
 	case !lost:
@@ -178,7 +197,8 @@ func (bl *backlog) enqueueForgotten(in *incoming) {
 // fullPeerTime is how long a restored node waits for a peer without -lazy to announce a version too.
 const fullPeerTime = 10 * time.Second
 
-// giveUp takes a version out of its queue, with what was fetched of it.
+// giveUp removes in from its queue without an acknowledgement, and discards what was fetched. The next comparison with
+// a peer finds the version again.
 func (bl *backlog) giveUp(in *incoming) {
 	bl.unfetch(in)
 	bl.closeToOpen.GivenUp(in.path)
@@ -186,7 +206,7 @@ func (bl *backlog) giveUp(in *incoming) {
 	bl.sessions.AskAgain(in.path)
 }
 
-// unfetch removes the fetched content of a version, unless a worker uses it.
+// unfetch discards the fetched content of in, unless background work is using it.
 func (bl *backlog) unfetch(in *incoming) {
 	if in.content.Ready() && !in.inProgress() {
 		bl.discardContent(in)
@@ -196,7 +216,8 @@ func (bl *backlog) unfetch(in *incoming) {
 // discardContent removes the temporary file of in, if it has one.
 func (bl *backlog) discardContent(in *incoming) { bl.placer.Discard(&in.content, in.path) }
 
-// fetchAbsent queues the synced version of a path that is missing here because it was ignored.
+// fetchAbsent queues the synced version of path, which the caller has found missing on disk, for example because it was
+// ignored. It does nothing if a version is queued already, or the file does not belong on this disk.
 func (bl *backlog) fetchAbsent(path string) {
 	e := bl.tree.Get(path)
 	if !e.Live() || len(bl.at(path).incoming) > 0 || !bl.wanted(path) || bl.catalog.IsWithheld(path) {
@@ -205,14 +226,15 @@ func (bl *backlog) fetchAbsent(path string) {
 	if bl.mayLack(path, e) && bl.catalog.LastDisk(path).Kind == 0 && !bl.isUnstorable(path) {
 		return
 	}
-	if bl.isStranded(path) { // it moves with its directory, or is tried again when that is back
+	// The entry moves with its directory, or is tried again when the directory is back.
+	if bl.isStranded(path) {
 		bl.paths.setUnstorable(path, "")
 		return
 	}
 	bl.enqueue(bl.syncedVersion(path))
 }
 
-// fetchMarked is fetchAbsent for the paths that other parts have marked.
+// fetchMarked calls fetchAbsent for the paths that have the mark mustFetch, and clears the mark.
 func (bl *backlog) fetchMarked() {
 	for _, path := range bl.paths.sorted(mustFetch) {
 		bl.paths.unmark(path, mustFetch)
@@ -223,7 +245,8 @@ func (bl *backlog) fetchMarked() {
 	}
 }
 
-// putAhead queues an earlier version ahead of those of its path, which nobody supplies.
+// putAhead queues in, an earlier version, ahead of the queued versions of its path, whose contents no peer supplies.
+// Those versions would normally make in obsolete, so they are marked to let it pass.
 func (bl *backlog) putAhead(in *incoming) {
 	queue := bl.at(in.path).incoming
 	for _, later := range queue {

@@ -8,23 +8,29 @@ import (
 	"resonate/merkle"
 )
 
-// A version that meets a local change waits silently for that to be published. If no scan ever finds the change, the
-// disk does not behave as this node expects, and the user has to know.
+// A version that finds its path changed on disk waits silently until that change is published. If no scan ever finds a
+// change, the disk does not behave as this node expects, and the version would be retried forever. This file counts
+// such futile attempts, and reports them.
 
 const (
-	futileOwner problems.Owner = "futile" // not syncOwner, whose problem each scan of the path clears
+	// futileOwner differs from syncOwner, because each scan of a path clears the problem of that owner.
+	futileOwner problems.Owner = "futile"
 
-	futileToReport = 13 // tries, which take about six seconds
+	// futileToReport is the number of attempts before the report. They take about six seconds.
+	futileToReport = 13
 	futilePause    = 30 * time.Second
 )
 
-// futileTries counts the tries of a version that have met a local change, while none was published.
+// futileTries counts the attempts at a version that found the path changed, although no local change was published
+// between them.
 type futileTries struct {
-	n      int
-	synced *merkle.Entry // of the path, during all of them
+	n int
+	// synced is the path's synced entry during all of those attempts.
+	synced *merkle.Entry
 }
 
-// countFutile notes such a try. After many, it reports the version and tries it less often.
+// countFutile counts an attempt at in that found the path changed. The count restarts if the synced entry has changed,
+// or if a directory above waits for approval. From futileToReport attempts on, in is reported and retried less often.
 func (bl *backlog) countFutile(in *incoming, cause error, now time.Time) {
 	if synced := bl.tree.Get(in.path); in.obstacle.why == reconcile.ForParentApproval || !merkle.SameEntry(synced, in.futile.synced) {
 		bl.endFutile(in)
@@ -41,7 +47,7 @@ func (bl *backlog) countFutile(in *incoming, cause error, now time.Time) {
 	}
 }
 
-// endFutile withdraws the report of a version, if it has one.
+// endFutile clears the problem that countFutile has reported for in, if any.
 func (bl *backlog) endFutile(in *incoming) {
 	if in.futile.n >= futileToReport {
 		bl.problems.Clear(futileOwner, in.path)

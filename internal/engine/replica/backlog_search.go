@@ -13,24 +13,33 @@ import (
 	"resonate/syncproto"
 )
 
-// A node that is lazy, or keeps only some directories, can announce a version whose content it does not have, as after
-// a rename. The receiver then searches for the content by its hash: in its own folder and history, and then in those of
-// its peers. It gives the version up when every member that can have the content has answered that it has not. A revert
-// searches likewise: it may just have moved the only copy to the history, under another name. For any other version
-// the search begins just before it is reported, and only the user gives it up (backlog_lost.go).
+// This file decides when to search for a content by its hash, and answers the searches of peers. backlog_sources.go
+// describes the whole procedure.
+//
+// A node that is lazy, or keeps only some directories, can announce a version whose content it never had, as after a
+// rename. The content then exists only under another name. So the receiver searches its own folder and history, and
+// then asks its peers to search theirs. It gives the version up when every member that could have the content has
+// answered no. A revert searches in the same way, because it may just have moved the only copy to the history, under
+// another name.
+//
+// For other versions the search begins when no connected peer offers the content, or just before the failure is
+// reported. Only the user can give those up (backlog_lost.go).
 
-// searchState is the loop's state of these searches.
+// searchState has what the loop knows about contents that are searched for or missing.
 type searchState struct {
 	searched map[searchedFor]blockserver.Location // the files that this node has found for its peers
 	lost     *replication.LostList
 	previous previousVersions
 	contents contentCounts
-	missed   map[merkle.Hash]bool // the contents of unavailableFiles
-	found    []merkle.Hash        // those of them that are to be tried again
-	noSearch bool                 // for tests: behave like a release that does not search
+	// missed has the contents of the versions that unavailableFiles has paused.
+	missed map[merkle.Hash]bool
+	// found has the contents from missed that have since appeared in the folder. retryFound retries their versions.
+	found    []merkle.Hash
+	noSearch bool // for tests: behave like a release that does not search
 }
 
-// A searchedFor is a content, and the peer that has asked for it. Another peer may have no right to the same file.
+// A searchedFor is the key of a search result. It includes the peer that has asked, because another peer may not be
+// allowed to read the file that was found.
 type searchedFor struct {
 	peer    merkle.NodeID
 	content merkle.Hash
@@ -39,7 +48,8 @@ type searchedFor struct {
 // maxSearched limits the entries of searchState.searched.
 const maxSearched = 1024
 
-// mayBeNameOnly reports whether a version may be no more than a new name for a content that its author never had.
+// mayBeNameOnly reports whether the content of in may exist only under another name. That is so if all its announcers
+// are lazy or keep only some directories. Without announcers, it is so on a lazy node and during a revert.
 func (bl *backlog) mayBeNameOnly(in *incoming) bool {
 	if len(in.from) == 0 {
 		return bl.o.Lazy || bl.at(in.path).held.why().IsReverted()
@@ -47,7 +57,7 @@ func (bl *backlog) mayBeNameOnly(in *incoming) bool {
 	return !slices.ContainsFunc(in.from, func(p *peer) bool { return !bl.lazy[p.ID] && !bl.replication.LeavesOut(p) })
 }
 
-// needsSearch reports whether the content of a version is searched for, after a fetch has failed.
+// needsSearch reports whether to search for the content of in by its hash, now that a fetch has failed.
 func (bl *backlog) needsSearch(in *incoming) bool {
 	if bl.search.noSearch {
 		return false
@@ -56,8 +66,9 @@ func (bl *backlog) needsSearch(in *incoming) bool {
 	return bl.mayBeNameOnly(in) || unsupplied || in.tries >= triesToReport && !bl.paths.undoes(in)
 }
 
-// hasNoSource reports whether no member has the content of a version that lazy nodes have announced. A lazy member that
-// has never changed the file need not answer: it can only have a copy of what another member has had.
+// hasNoSource reports whether in may be given up without asking the user: it may be only a new name (mayBeNameOnly),
+// and no member has its content. A lazy member that has never changed the file need not have answered, because it can
+// only have a copy of what another member had. A lazy node always gets false.
 func (bl *backlog) hasNoSource(in *incoming) bool {
 	if bl.o.Lazy || len(in.want.Lacking()) == 0 || in.want.Local != "" || !bl.mayBeNameOnly(in) {
 		return false
@@ -67,14 +78,17 @@ func (bl *backlog) hasNoSource(in *incoming) bool {
 	})
 }
 
-// contentCounts spares a search the walk through the tree, unless another path than the expected one has the content. A
-// peer that lacks the files of a directory asks for each of them.
+// contentCounts is a cache that tells how many files in the tree may have a content. A peer that lacks a whole
+// directory searches for each of its files, and without the cache each search would walk the whole tree.
 type contentCounts struct {
-	root   merkle.Hash // of the tree that was counted
-	hashes []uint64    // the start of each file's hash, sorted
+	// root is the root hash of the tree from which hashes was built.
+	root merkle.Hash
+	// hashes has the first eight bytes of each file's content hash, sorted.
+	hashes []uint64
 }
 
-// candidates yields entries of a tree, among them all files with a content.
+// candidates yields a set of entries that includes every file with the given content. That is the whole tree if a path
+// other than hint may have the content, and otherwise at most the entry at hint.
 func (c *contentCounts) candidates(tree *merkle.Tree, hint string, content merkle.Hash) iter.Seq2[string, *merkle.Entry] {
 	key := func(h merkle.Hash) uint64 { return binary.BigEndian.Uint64(h[:]) }
 	if root := tree.Root().State; c.root != root {
@@ -100,8 +114,9 @@ func (c *contentCounts) candidates(tree *merkle.Tree, hint string, content merkl
 // errChanging tells a peer that the only file with a content has a change that is not published yet.
 var errChanging = errors.New("the file is being changed")
 
-// findContent returns a file that has a content and may be sent. Else it returns syncproto.ErrGone, or errChanging.
-// hint is the path at which a peer expects it.
+// findContent returns the location of a file that has the given content and may be sent to a peer. hint is the path at
+// which the peer expects it. If there is no such file, the error is errChanging while one may still turn up, and
+// otherwise syncproto.ErrGone.
 func (bl *backlog) findContent(hint string, content merkle.Hash, size int64) (none blockserver.Location, err error) {
 	err = syncproto.ErrGone
 	if !bl.catalog.Scanned() {
@@ -112,7 +127,8 @@ func (bl *backlog) findContent(hint string, content merkle.Hash, size int64) (no
 			continue
 		}
 		switch at, here := bl.unstorable.ContentAt(path, e); {
-		case bl.at(path).held.staysHeld(): // it is never published
+		// This change is never published, so the peer must not wait for it.
+		case bl.at(path).held.staysHeld():
 		case bl.at(path).is(unpublished):
 			err = errChanging
 		case here:

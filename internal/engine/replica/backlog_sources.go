@@ -8,23 +8,41 @@ import (
 	"resonate/syncproto"
 )
 
-// A peer also announces versions whose content it lacks, so that the trees become equal. This file keeps track of the
-// peers that can supply an incoming version.
+// A peer also announces versions whose content it lacks, so that the trees become equal. So this file distinguishes the
+// announcers of a version from its suppliers, which can also send the content.
+//
+// If a fetch finds no source (see receiver.fetched), the version goes through these stages:
+//
+//   1. It is retried with backoff. Usually the peer has a newer version by now, and is about to announce it.
+//   2. All peers are asked whether they have the content (backlog_withheld.go). If those that have it ignore the path,
+//      the version enters the tree without its content.
+//   3. The content is searched for under other names and in the histories (backlog_search.go).
+//   4. After triesToReport failures, the user is told, and may give the version up (backlog_lost.go).
+//   5. Once no peer is worth asking again, the retries stop until something changes (backlog_unavailable.go).
+//
+// Stages 2 and 3 can overlap.
 
-// availability is what the announcers of a version have said about its content.
+// availability is what is known about the sources of an incoming version's content.
 type availability struct {
-	unable []*peer // those that only know of it
+	// unable has the announcers that have said, or are assumed, to lack the content.
+	unable []*peer
 
-	holders  []*peer // further peers that may have the content: see backlog_withheld.go
-	withheld bool    // no peer serves it, because those that have it ignore it
+	// holders has peers that have not offered the content, but may have it: see backlog_withheld.go.
+	holders []*peer
+	// withheld is true if no peer serves the content, because the nodes that have it ignore the path.
+	withheld bool
 
-	uploader *peer // it has the only copy, and is sending it to a second machine; nil: none is
-	opened   bool  // a program has opened the file meanwhile, so it is downloaded
+	// uploader is the peer that has the only copy and is still sending it to a second machine, or nil.
+	uploader *peer
+	// opened is true if a program on this lazy node has opened the file, so the content must be downloaded.
+	opened bool
 
-	letsPass bool // nobody supplies it, and it does not overtake the earlier version that is queued ahead of it
+	// letsPass is true if no peer supplies the content, and putAhead has queued an earlier version to be applied first.
+	letsPass bool
 }
 
-// supplyOf returns what an announcement of p says.
+// supplyOf returns the availability that follows from p's announcement a. A lazy peer is assumed to lack the contents
+// that other nodes have made, unless it says that it has them cached.
 func (bl *backlog) supplyOf(p *peer, a *syncproto.Announcement) (s availability) {
 	switch e := a.Entry; {
 	case e.Kind != merkle.File || e.Size == 0 || a.Supply == syncproto.SupplyCached:
@@ -36,7 +54,8 @@ func (bl *backlog) supplyOf(p *peer, a *syncproto.Announcement) (s availability)
 	return s
 }
 
-// addAnnouncers adds the peers of another announcement of the same version.
+// addAnnouncers adds the peers of again, a repeated announcement of in. What they now say about the content replaces
+// what they said before.
 func (in *incoming) addAnnouncers(again *incoming) {
 	for _, p := range again.suppliers() {
 		if !slices.Contains(in.suppliers(), p) {
@@ -62,8 +81,9 @@ func (bl *backlog) hasSupplier(in *incoming) bool {
 	return slices.ContainsFunc(in.suppliers(), bl.isConnected)
 }
 
-// fromAbsent reports whether all suppliers of a version are absent. If it has never had one, its announcers count: they
-// may get it from a node that this one is not connected with. in may be nil.
+// fromAbsent reports whether in still needs its content, and all its suppliers are disconnected or have stopped
+// answering. If it never had a supplier, its announcers count instead, because they may get the content from a node
+// that this one cannot reach. in may be nil.
 func (bl *backlog) fromAbsent(in *incoming, now time.Time) bool {
 	if in == nil || len(in.from) == 0 || in.content.Ready() {
 		return false
@@ -75,9 +95,10 @@ func (bl *backlog) fromAbsent(in *incoming, now time.Time) bool {
 	return !slices.ContainsFunc(peers, func(p *peer) bool { return bl.isConnected(p) && !p.Silence.Absent(now) })
 }
 
-// awaitsUpload reports whether a lazy node leaves a version out of its tree until a second machine has the content.
-// Else the previous version would be out of reach if the writer left. A lock does not wait for that, nor do the new
-// files of a first sync.
+// awaitsUpload reports whether this lazy node keeps in out of its tree until a second machine has the content. If it
+// applied in at once and the writer then left, programs could read neither version. Urgent versions do not wait, as
+// when a lock needs them, and neither do the new files of a first sync. Nor does in wait if no other peer would
+// download it.
 func (bl *backlog) awaitsUpload(in *incoming, now time.Time) bool {
 	p := in.uploader
 	switch {
@@ -89,7 +110,7 @@ func (bl *backlog) awaitsUpload(in *incoming, now time.Time) bool {
 	return slices.ContainsFunc(bl.sessions.Downloaders(), func(k *peer) bool { return k != p })
 }
 
-// endUploads continues with the versions that have waited for the uploads of p.
+// endUploads resumes the versions that waited for p's uploads, after p has reported that these have ended.
 func (bl *backlog) endUploads(p *peer) {
 	for path, queue := range bl.paths.queues() {
 		for _, in := range queue {

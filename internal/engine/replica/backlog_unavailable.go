@@ -8,20 +8,27 @@ import (
 	"resonate/merkle"
 )
 
-// unavailableFiles are the reported versions for which no peer is asked any more. All have searched in vain, and each
-// announces the file if it gets it (package replication). That, a new session, and what this file notices end their
-// pause.
+// This file stops the retries of versions whose content no peer has, so that an idle node does not keep asking for
+// them. It is stage 5 of the procedure in backlog_sources.go.
+//
+// Such a version is paused for unavailableTime. No polling is needed, because each peer that has searched in vain
+// announces the file if it gets it later (package replication). The pause also ends when a peer connects, the members
+// change, another version of the path is queued, or the content appears in the folder.
+
+// unavailableFiles tracks the reported versions for which no peer is asked any more.
 type unavailableFiles struct {
-	bl      *backlog
-	paused  map[*incoming]bool
-	members int // how many there were at the last call of retryFound
+	bl     *backlog
+	paused map[*incoming]bool
+	// members is the number of members at the last call of retryFound.
+	members int
 }
 
-// unavailableTime is the pause of such a version. A peer may get the content under a name that this node leaves out.
+// unavailableTime is how long such a version is paused. The pause has a limit because a peer may get the content under
+// a name that this node does not sync.
 const unavailableTime = time.Hour
 
-// retryWith has all versions tried again, because a peer has connected or is asked directly from now on. The store
-// connects again and again. It ends no pause of a version that it has searched for, unless it has the content by now.
+// retryWith retries all incoming versions, because p has become a possible source. A store reconnects all the time, so
+// a paused version stays paused if p has already answered that it lacks the content, and cannot have got it since.
 func (u *unavailableFiles) retryWith(p *peer) {
 	for path, queue := range u.bl.paths.queues() {
 		for _, in := range queue {
@@ -34,7 +41,8 @@ func (u *unavailableFiles) retryWith(p *peer) {
 	}
 }
 
-// announced is called when a queued version is announced again. A lazy peer downloads it only if it is asked to search.
+// announced is called when the peers in by announce in again. If in is paused, it lets the lazy ones among them be
+// asked again, because a lazy peer downloads the content only when it is asked to search for it.
 func (u *unavailableFiles) announced(in *incoming, by []*peer) {
 	for _, p := range by {
 		if u.paused[in] && u.bl.lazy[p.ID] {
@@ -43,8 +51,9 @@ func (u *unavailableFiles) announced(in *incoming, by []*peer) {
 	}
 }
 
-// sources returns the peers that are worth asking again for a version: they may have its content, or get it without
-// announcing it. One that has sought the file here waits for the same version, and announces its arrival.
+// sources returns the peers that are still worth asking for in, given their answers in found. They may have the
+// content, or may get it without announcing it. A peer that has itself searched for the file here is not among the
+// latter: it waits for the same version, and announces its arrival.
 func (u *unavailableFiles) sources(in *incoming, found replication.Sources) []*peer {
 	bl, list := u.bl, slices.Concat(found.Serving, found.Lazy)
 	for id, p := range bl.peers {
@@ -56,7 +65,8 @@ func (u *unavailableFiles) sources(in *incoming, found replication.Sources) []*p
 	return list
 }
 
-// pause stops asking for a version, if the peers' answers allow that.
+// pause stops the retries of in if it is reported, no peer is worth asking again, and nothing else is about to end its
+// wait. found has the peers' answers about its content.
 func (u *unavailableFiles) pause(in *incoming, found replication.Sources) {
 	if !in.awaitsSource() || !in.obstacle.until.After(time.Now()) || in.want.Local != "" {
 		return
@@ -76,8 +86,8 @@ func (u *unavailableFiles) pause(in *incoming, found replication.Sources) {
 	in.obstacle.until = time.Now().Add(unavailableTime)
 }
 
-// retryFound tries a version again when its content has turned up in the folder, or its path or the members have
-// changed.
+// retryFound retries the paused versions whose contents have appeared in the folder, or all of them if the number of
+// members has changed. It runs in each turn.
 func (u *unavailableFiles) retryFound() {
 	bl := u.bl
 	for _, content := range bl.search.found {
@@ -95,6 +105,7 @@ func (u *unavailableFiles) retryFound() {
 	}
 }
 
+// retry resumes in if pause has paused it. in may be nil.
 func (u *unavailableFiles) retry(in *incoming) {
 	if u.paused[in] {
 		delete(u.paused, in)
@@ -103,7 +114,8 @@ func (u *unavailableFiles) retry(in *incoming) {
 	}
 }
 
-// review has the paused versions judged again, without a fetch. A peer with an equal root no longer has them.
+// review makes the receiver examine the paused versions again, without ending their pauses. It is called when a peer
+// has the same tree as this node. That peer no longer has these versions, so they may be obsolete.
 func (u *unavailableFiles) review() {
 	for in := range u.paused {
 		u.bl.resume(in.path)

@@ -13,9 +13,13 @@ import (
 	"resonate/pkg/appfiles"
 )
 
-// This file connects unitorder.Inbox to the incoming versions.
+// The files of a git repository or a database, called a unit, must be applied in a safe order: a ref is corrupt without
+// its objects. Package unitorder has that order, and describes it in inbox.go. This file enters the incoming versions
+// into its Inbox, and gets their proofs. A proof is a peer's confirmation that it has announced everything that a
+// version may depend on.
 
-// unitOf returns the unit in which the changes of a path are ordered. A database without a journal needs no order.
+// unitOf returns the unit that orders the changes of path, and the role of path in it. A database without a journal
+// needs no order, and belongs to no unit.
 func (bl *backlog) unitOf(path string) (appfiles.Unit, appfiles.Role) {
 	exists := func(path string) bool {
 		return bl.tree.Get(path).Live() || bl.at(path).is(inbound|changedHere|beingRead)
@@ -27,14 +31,16 @@ func (bl *backlog) unitOf(path string) (appfiles.Unit, appfiles.Role) {
 			return true
 		case database == path && !(bl.tree.Get(path).Live() && slices.ContainsFunc(appfiles.Journals(path), exists)):
 			return false
-		case onDisk == 0: // it is yet to arrive, or its event comes after that of its journal
+		// The database has yet to arrive, or its event comes after the event of its journal.
+		case onDisk == 0:
 			return exists(database) || bl.IsDatabase(database)
 		}
 		return onDisk == merkle.File && bl.hasDatabaseAt(database)
 	})
 }
 
-// joinUnit gives a version that was just queued its place in the order of its unit, if it has one.
+// joinUnit adds in, which was just queued, to the order of its unit, if it belongs to one. For a journal it also adds
+// the queued versions of the database, which needed no order until now.
 func (bl *backlog) joinUnit(in *incoming) {
 	deletes := in.deletes()
 	hasNoSender := len(in.announcers()) == 0 && !bl.waiting.Has(in.path, in.theirs)
@@ -43,7 +49,8 @@ func (bl *backlog) joinUnit(in *incoming) {
 	}
 	u, role := bl.unitOf(in.path)
 	if deletes && u.Kind == appfiles.Git && role == appfiles.Other && bl.tree.Get(in.path).IsDir() {
-		role = appfiles.Data // it goes with the last of its files
+		// A directory is deleted together with the last of its files.
+		role = appfiles.Data
 	}
 	in.order = bl.inbox.Add(u, role.Rank(deletes), unitVersion{bl, in})
 	if role == appfiles.Journal {
@@ -53,7 +60,8 @@ func (bl *backlog) joinUnit(in *incoming) {
 	}
 }
 
-// leaveUnit is called when a version leaves its queue.
+// leaveUnit removes in from the order of its unit, and tells the Inbox whether the tree now includes the version. If it
+// does not, the versions that waited for in lose their proofs.
 func (bl *backlog) leaveUnit(in *incoming) {
 	if in.order != nil {
 		mine := bl.tree.Get(in.path)
@@ -61,8 +69,9 @@ func (bl *backlog) leaveUnit(in *incoming) {
 	}
 }
 
-// isEmptyLogOfAbsent reports whether the queue of path has just a new, empty write-ahead log, whose proof only absent
-// peers can give. A reader leaves such a log. It has no commits, so no program needs to wait for it.
+// isEmptyLogOfAbsent reports whether the only queued version of path is a new, empty write-ahead log that waits for a
+// proof from absent peers. A program that only reads a database leaves such a log. It has no commits, so no program
+// here needs to wait for it.
 func (bl *backlog) isEmptyLogOfAbsent(path string, now time.Time) bool {
 	queue := bl.at(path).incoming
 	if _, isLog := appfiles.DatabaseOfLog(path); !isLog || len(queue) != 1 || bl.tree.Get(path).Live() {
@@ -72,7 +81,7 @@ func (bl *backlog) isEmptyLogOfAbsent(path string, now time.Time) bool {
 	return in.order.Unproven() && in.theirs.Kind == merkle.File && in.theirs.Size == 0 && !slices.ContainsFunc(in.from, present)
 }
 
-// A unitVersion is an incoming version as package unitorder needs it.
+// A unitVersion implements unitorder.Version for an incoming version.
 type unitVersion struct {
 	bl *backlog
 	in *incoming
@@ -86,6 +95,8 @@ func (v unitVersion) AwaitsContent() bool {
 	return !v.in.content.Ready() && !v.bl.at(v.in.path).is(unpublished)
 }
 
+// Obstacle follows the chain of paths that the version waits for, and returns the item of the version at its end, or
+// nil.
 func (v unitVersion) Obstacle() *unitorder.Item {
 	const longestChain = 16 // a version may also wait for its own path
 	in := v.bl.at(v.in.path).first()
@@ -98,8 +109,9 @@ func (v unitVersion) Obstacle() *unitorder.Item {
 	return in.order
 }
 
-// stays is Item.Stays for a version that can be had, and that makes no conflict. One that has long waited for a program
-// gives way, or the later ones could not be stored and passed on.
+// stays reports whether the version should be applied even though a later one is queued (see unitorder.Item.Stays). It
+// should not if its content is missing or it would conflict. Nor should it if it has waited long for a program to close
+// the file, because it would keep the later versions from being stored and passed on (receive_postponed.go).
 func (v unitVersion) stays() bool {
 	if !v.in.order.Stays() || v.in.missed() || v.bl.at(v.in.path).is(unpublished) || v.IsStuck() {
 		return false
@@ -108,25 +120,30 @@ func (v unitVersion) stays() bool {
 	return mine == nil || v.in.theirs.Version.Vector.Covers(mine.Version.Vector)
 }
 
-// provableBy reports whether a peer can be asked for the version's proof. Data is dropped if its peer seems to have the
-// same tree. That peer sends a new root only when the versions that waited for the data are dropped too.
+// provableBy reports whether p can still be asked for the version's proof.
+//
+// p must be connected. It also does not count if the version has lost a proof and p seems to have the same tree as this
+// node. The data that the version needs was then dropped for that reason, and p sends a new root only after the
+// versions that waited for the data are dropped too.
 func (v unitVersion) provableBy(p *peer) bool {
 	lostData := v.in.order.Invalidated() && p.NeedsComparison() && p.Root == v.bl.tree.Root().State
 	return v.bl.peers[p.ID] == p && !lostData
 }
 
-// amend adds to the facts of a version what follows from the order of its unit.
+// amend adjusts t, the facts of the version, for the order of its unit.
 func (v unitVersion) amend(t *reconcile.Incoming) {
 	bl, in := v.bl, v.in
 	t.Early, t.Overtaken = in.order.Waits(), t.Overtaken && !v.stays()
-	t.Sourceless = t.Sourceless && !in.order.Needed() // giving it up would let the rest damage what is here
+	// Data that other versions need is never given up by itself, because they would corrupt the local copy.
+	t.Sourceless = t.Sourceless && !in.order.Needed()
 	switch {
 	case in.order.Unproven():
 		t.Orphaned = t.Orphaned || !slices.ContainsFunc(in.announcers(), v.provableBy)
 	case in.order.Proven() && !in.theirs.Live():
 		t.Orphaned = false
 	}
-	// It is as stuck as what it waits for. A journal may wait for its database, and that for the journal's content.
+	// The version inherits the failure of the one that it waits for. The chain can have two links: a journal may wait
+	// for its database, and the database for the journal's content.
 	for range 2 {
 		first, waits := in.order.Awaited().(unitVersion)
 		if !waits {
@@ -138,10 +155,12 @@ func (v unitVersion) amend(t *reconcile.Incoming) {
 	}
 }
 
-// A unitQuestion is a unitorder.Question that is asked with barriers.
+// A unitQuestion implements unitorder.Question. It gets the proofs for a unit by sending barriers to the peers that
+// have announced its versions.
 type unitQuestion struct {
-	bl    *backlog
-	unit  appfiles.Unit
+	bl   *backlog
+	unit appfiles.Unit
+	// asked has the barriers sent to each peer. A peer's list is nil until they are sent, or if none is needed.
 	asked map[*peer][]*barriers.Barrier
 }
 
@@ -149,6 +168,7 @@ func (bl *backlog) askAboutUnit(u appfiles.Unit) unitorder.Question {
 	return unitQuestion{bl, u, make(map[*peer][]*barriers.Barrier)}
 }
 
+// Add picks a responsive peer to ask about v, and reports whether there is one.
 func (q unitQuestion) Add(v unitorder.Version) bool {
 	peers := v.(unitVersion).in.announcers()
 	i := slices.IndexFunc(peers, q.responds)
@@ -162,6 +182,8 @@ func (q unitQuestion) responds(p *peer) bool {
 	return q.bl.peers[p.ID] == p && !p.Silence.Absent(time.Now())
 }
 
+// Poll sends the barriers that can be sent, and checks their answers. The question ends unanswered if a peer
+// disconnects or stops responding.
 func (q unitQuestion) Poll() (ended, answered bool) {
 	answered = true
 	for p := range q.asked {
@@ -195,8 +217,9 @@ func (q unitQuestion) send(p *peer) (sent []*barriers.Barrier) {
 	return sent
 }
 
-// isAnsweredByDigest reports whether an announcement of p shows that this node knows all its versions of a database.
-// A barrier also brings the acknowledgements that are due, which hasUnseenJournal goes by.
+// isAnsweredByDigest reports whether the digest in an announcement of p proves that this node knows all of p's versions
+// of the database, which saves the barrier. The shortcut is not taken while p has not been sent everything, because a
+// barrier also brings the acknowledgements on which hasUnseenJournal relies.
 func (q unitQuestion) isAnsweredByDigest(p *peer) bool {
 	if q.unit.Kind != appfiles.SQLite || p.HasUnsent() {
 		return false
@@ -216,14 +239,14 @@ func (bl *backlog) lastHeardOf(path string) *merkle.Entry {
 	return bl.tree.Get(path)
 }
 
-// A recordedFile is one state of a file, as its record has it.
+// A recordedFile is a path together with its record at one time.
 type recordedFile struct {
 	path string
 	disk index.Disk
 }
 
-// hasDatabaseAt is IsDatabase for the loop, which asks at each step of a journal. The last database that was found
-// stays one until its record changes.
+// hasDatabaseAt is IsDatabase with a cache, because the loop asks at each step of a journal. It remembers the last
+// database that it found, until that file's record changes.
 func (bl *backlog) hasDatabaseAt(path string) bool {
 	file := recordedFile{path, bl.catalog.CurrentDisk(path)}
 	if file == bl.lastDatabase && file.disk.Kind == merkle.File && !bl.at(path).is(onHold) {

@@ -12,16 +12,24 @@ import (
 	"resonate/pkg/appfiles"
 )
 
-// withheldFiles finds out which contents cannot be fetched because the nodes that have them ignore them, and tries
-// them again when there may be a source. See catalog/withheld.go.
+// A node never sends a file that it ignores. If it began to ignore a file after publishing it, the peers would wait for
+// the content forever. Such a file is called withheld: its version enters the tree without the content
+// (catalog/withheld.go).
+//
+// This file detects withheld files, by asking all peers after a failed fetch, and fetches them again when a new source
+// appears. It is stage 2 of the procedure in backlog_sources.go.
+
+// withheldFiles asks the peers why a content cannot be fetched. At most one round of questions is pending at a time.
 type withheldFiles struct {
-	bl     *backlog
-	due    map[*incoming]bool // the peers are to be asked about these
+	bl *backlog
+	// due has the versions for the next round of questions.
+	due    map[*incoming]bool
 	asking bool
 }
 
-// missed is called when a fetch has found no source. A supplier has usually replaced the version, and says so soon.
-// A conflict copy may be this machine's own work, and is searched for here first.
+// missed is called when a fetch or, if searched is set, a search for in has found no source. It schedules the question
+// to all peers. While a supplier is connected, the first failures do not count, because it has usually replaced the
+// version and is about to say so. A conflict copy may be this machine's own work, so it is searched for first.
 func (w *withheldFiles) missed(in *incoming, searched bool) {
 	_, isCopy := reconcile.ParseCopy(in.path)
 	switch {
@@ -31,7 +39,7 @@ func (w *withheldFiles) missed(in *incoming, searched bool) {
 	}
 }
 
-// inquire asks all peers about the versions that are due. The store cannot be asked, and shows only what it has.
+// inquire asks all peers about the due versions, in the background, and passes the answers to decide.
 func (w *withheldFiles) inquire() {
 	if w.asking || len(w.due) == 0 {
 		return
@@ -51,6 +59,7 @@ func (w *withheldFiles) inquire() {
 				return // the next failure asks again
 			}
 			for i, in := range versions {
+				// The answers are out of date if the version has got another announcer or holder meanwhile.
 				if len(in.from)+len(in.holders) == announced[i] && slices.Contains(bl.at(in.path).incoming, in) {
 					w.decide(in, sources[i])
 				}
@@ -59,6 +68,7 @@ func (w *withheldFiles) inquire() {
 	})
 }
 
+// askable returns the connected peers in a fixed order, without the store, which cannot answer questions.
 func (w *withheldFiles) askable() (peers []*peer) {
 	for _, id := range merkle.SortedNodes(w.bl.peers) {
 		if p := w.bl.peers[id]; !p.IsStore {
@@ -68,14 +78,16 @@ func (w *withheldFiles) askable() (peers []*peer) {
 	return peers
 }
 
-// decide continues with a version about which all peers have answered.
+// decide acts on the peers' answers about in. It fetches from the peers that serve the content. If there are none, and
+// some node ignores the file, it marks in as withheld, so that it is applied without its content.
 func (w *withheldFiles) decide(in *incoming, found replication.Sources) {
 	bl := w.bl
 	for _, p := range found.Serving {
 		w.addHolder(in, p)
 	}
 	inStore := slices.ContainsFunc(in.from, func(p *peer) bool { return p.IsStore && bl.isConnected(p) })
-	stillWithheld := in.own && bl.catalog.IsWithheld(in.path) // whoever has said so may be away
+	// A file that was withheld stays so, because the node that ignores it may be offline now.
+	stillWithheld := in.own && bl.catalog.IsWithheld(in.path)
 	if len(found.Serving) == 0 && (found.Withheld || stillWithheld) && !inStore && !w.hasJournal(in.path) {
 		in.withheld = true
 		in.endPause()
@@ -84,8 +96,8 @@ func (w *withheldFiles) decide(in *incoming, found replication.Sources) {
 	bl.unavailable.pause(in, found)
 }
 
-// yieldsTo reports whether in conflicts with a withheld version, and replaces that. Only the node that withholds it
-// has the content for a conflict copy.
+// yieldsTo reports whether the synced version of the path is withheld and conflicts with in. If so, in replaces it
+// without a conflict copy, because only the withholding node has the content for one.
 func (w *withheldFiles) yieldsTo(in *incoming) bool {
 	if !w.bl.catalog.IsWithheld(in.path) || in.withheld || !in.theirs.Live() {
 		return false
@@ -94,16 +106,18 @@ func (w *withheldFiles) yieldsTo(in *incoming) bool {
 	return reconcile.Concurrent(mine, in.theirs) && !merkle.SameContent(mine, in.theirs)
 }
 
-// hasJournal reports whether a path is a database with a journal on this disk. Its version goes on waiting: else the
-// deletion of the journal would follow, and take commits from the copy here.
+// hasJournal reports whether path is a database that has a journal on this disk. Its version must keep waiting for the
+// content. If it were applied as withheld, the deletion of the journal would follow, and the local database would lose
+// the commits in it.
 func (w *withheldFiles) hasJournal(path string) bool {
 	return slices.ContainsFunc(appfiles.Journals(path), func(journal string) bool {
 		return w.bl.catalog.LastDisk(journal).Kind != 0 && w.bl.IsDatabase(path)
 	})
 }
 
-// needsData reports whether in deletes data of a git repository, while other changes of its author there are withheld.
-// These may have replaced that data.
+// needsData reports whether in deletes data of a git repository in which other changes by the same author are withheld.
+// The withheld files may be what replaces that data, as a pack replaces loose objects, so the local copy is still
+// needed.
 func (w *withheldFiles) needsData(in *incoming) bool {
 	bl := w.bl
 	if len(bl.catalog.Withheld()) == 0 || in.theirs.Live() || bl.o.Mode != Both {
@@ -120,7 +134,7 @@ func (w *withheldFiles) needsData(in *incoming) bool {
 	})
 }
 
-// addHolder has a version fetched at once from a peer that has not announced it, and may have its content.
+// addHolder adds p as a possible source of in, and retries in at once. It does nothing if p is a source already.
 func (w *withheldFiles) addHolder(in *incoming, p *peer) {
 	if !slices.Contains(in.holders, p) && !slices.Contains(in.suppliers(), p) {
 		in.holders, in.withheld = append(in.holders, p), false
@@ -130,12 +144,14 @@ func (w *withheldFiles) addHolder(in *incoming, p *peer) {
 	}
 }
 
-// retry fetches a withheld file from a peer that may have it.
+// retry tries to fetch the withheld file at path from p. If the file does not belong on this disk, retry only clears
+// its mark, and the file is fetched in the usual way once it is wanted.
 func (w *withheldFiles) retry(path string, p *peer) {
 	bl := w.bl
 	ignored := bl.catalog.Ignores(path, false) && !bl.rules.Unindexed(path, false)
 	isOrphan := !bl.wanted(path) && !bl.at(dirOf(path)).is(inbound)
-	if ignored || bl.catalog.LeavesOut(path, false) || isOrphan { // it is fetched like any other when that ends
+	// The file is not wanted on this disk at present.
+	if ignored || bl.catalog.LeavesOut(path, false) || isOrphan {
 		bl.catalog.SetWithheld(path, false)
 		bl.markChanged(path)
 		return
@@ -148,7 +164,7 @@ func (w *withheldFiles) retry(path string, p *peer) {
 	}
 }
 
-// retryAll is retry for all withheld files, when a session begins.
+// retryAll tries to fetch all withheld files from p, which has just connected.
 func (w *withheldFiles) retryAll(p *peer) {
 	for path := range w.bl.catalog.Withheld() {
 		w.retry(path, p)

@@ -7,32 +7,33 @@ import (
 	"resonate/internal/reconcile"
 )
 
-// This file answers which work is left. It derives that from the next step of each path.
+// This file answers whether work of some kinds is left, for example to decide whether the node is in sync. No counter
+// tracks that. The answer is derived from the next step of each path that has a flag in the path table.
 
 // Kinds of work that belong to no one path.
 const (
 	scanning    reconcile.Work = (reconcile.AnyWork + 1) << iota // the first scan has not seen the whole folder
-	relinking                                                    // names of one file are to be compared when all else is done
+	relinking                                                    // hard links await their final check: see compareAtRest
 	comparing                                                    // the tree is being compared with a peer's
 	announcing                                                   // a peer has not acknowledged all announcements
-	mergingRefs                                                  // two versions of packed-refs are to be merged when their repository is at rest
+	mergingRefs                                                  // a merge of packed-refs waits for an idle repository
 )
 
 // Sets of kinds of work.
 const (
-	// unsent is the local changes that no peer knows.
+	// unsent is the work on local changes that no peer knows of yet.
 	unsent = reconcile.Hashing | reconcile.AwaitingReread | reconcile.Publishing | reconcile.Unpacking | reconcile.Withheld | mergingRefs
-	// arriving is all that is on its way in.
+	// arriving is the work on incoming versions, including the stalled ones.
 	arriving = reconcile.Receiving | reconcile.Stalled
 	// flowing is the work that proceeds by itself, and ends soon.
 	flowing = reconcile.Hashing | reconcile.Publishing | reconcile.Receiving
 	// changing is the work that changes the tree or the disk without further input.
 	changing = scanning | flowing | reconcile.RepairingMetadata | relinking
-	// unsettled adds the directories that are on disk but not in the tree: peers may know more about them.
+	// unsettled adds the deleted directories that are still on disk, whose fate may depend on further versions.
 	unsettled = changing | reconcile.Settling
 )
 
-// workIndexes maps kinds of work to the fact by which their paths are found.
+// workIndexes says, for each kind of work, which flag of the path table marks the paths that may have it.
 var workIndexes = [...]struct {
 	work reconcile.Work
 	fact pathFlag
@@ -43,8 +44,9 @@ var workIndexes = [...]struct {
 	{reconcile.Settling, deletePending}, {reconcile.RepairingMetadata, metadataDiffers},
 }
 
-// pending yields the paths that have work of the given kinds left, each with its next step, unexamined. It may yield a
-// path once for each kind. If covers is not nil, it selects the paths.
+// pending yields the paths that have work of the given kinds left, each with its next step. The step is based on the
+// cheap facts only, so it may be DoExamine. A path may be yielded once for each of its flags. If covers is not nil, it
+// selects the paths.
 func (bl *backlog) pending(kinds reconcile.Work, covers func(string) bool) iter.Seq2[*pathState, reconcile.Step] {
 	return func(yield func(*pathState, reconcile.Step) bool) {
 		now := time.Now()
@@ -56,7 +58,8 @@ func (bl *backlog) pending(kinds reconcile.Work, covers func(string) bool) iter.
 				if covers != nil && !p.coveredBy(covers) {
 					continue
 				}
-				if kinds&x.work == reconcile.Publishing && p.change.awaitsQuiet() { // thousands do, for many turns
+				// This skips gathering the facts. Thousands of changes may wait for a new directory, for many turns.
+				if kinds&x.work == reconcile.Publishing && p.change.awaitsQuiet() {
 					continue
 				}
 				if s := reconcile.Next(bl.facts(path, p, now)); s.Left&kinds&x.work != 0 && !yield(p, s) {
@@ -82,7 +85,8 @@ func (bl *backlog) busy(kinds reconcile.Work) bool {
 	return bl.busyAt(kinds, nil)
 }
 
-// busyAt is busy for the covered paths.
+// busyAt reports whether work of the given kinds is left at the covered paths, or at any path if covers is nil. Unlike
+// busy, it ignores the first scan, relinking and the sessions.
 func (bl *backlog) busyAt(kinds reconcile.Work, covers func(string) bool) bool {
 	for range bl.pending(kinds, covers) {
 		return true
