@@ -9,8 +9,11 @@ import (
 	"resonate/syncproto"
 )
 
-// This file takes the peers' announcements into the queues, and acknowledges the versions that have been handled.
+// This file has the two ends of an incoming version's life: a peer's announcement is queued, and a version that has
+// been handled is acknowledged. backlog.go describes the steps in between.
 
+// handleAnnouncements queues the versions that p has announced. The notes of moves go to package moves instead. An
+// error means that the peer has violated the protocol, and ends the session.
 func (rc *receiver) handleAnnouncements(p *peer, m *syncproto.Announcements) error {
 	for i := range m.List {
 		a := &m.List[i]
@@ -23,6 +26,7 @@ func (rc *receiver) handleAnnouncements(p *peer, m *syncproto.Announcements) err
 			}
 			continue
 		}
+		// The peer is about to follow a move that it has been sent, so this path is out of date.
 		if rc.notes.WillMove(p, a.Path, a.Entry) {
 			p.Ack(a.Seq)
 			rc.publisher.postponeBatch(rc.openBatches[p])
@@ -47,11 +51,13 @@ func (rc *receiver) handleAnnouncements(p *peer, m *syncproto.Announcements) err
 	if m.UploadsEnded {
 		rc.backlog.endUploads(p)
 	}
-	rc.closeToOpen.Update() // before any of them is in the folder
+	// The mount must know of these versions before any of them reaches the folder.
+	rc.closeToOpen.Update()
 	return nil
 }
 
-// endIncoming acknowledges a version that has been handled, and removes it from its queue.
+// endIncoming finishes a version that was applied or is obsolete. It acknowledges the version, removes it from its
+// queue, and resumes the versions that wait for its path or its directory.
 func (rc *receiver) endIncoming(in *incoming) {
 	rc.backlog.openBundle(in)
 	rc.problem(in.path, "", "")
@@ -76,7 +82,8 @@ func (rc *receiver) endIncoming(in *incoming) {
 	rc.applier.removeEmptied(dir)
 }
 
-// lacksSynced reports whether a version has ended without being in the tree and in place.
+// lacksSynced reports whether a finished version has failed to take effect. A deletion has if the path is still live.
+// Any other version has if it is not the synced entry, or if its file should be on disk and is not.
 func (rc *receiver) lacksSynced(in *incoming) bool {
 	synced := rc.tree.Get(in.path)
 	if !in.theirs.Live() {

@@ -12,9 +12,13 @@ import (
 	"resonate/merkle"
 )
 
-// This file carries out the steps of reconcile.Next for incoming versions.
+// This file drives the incoming versions. In each turn it visits the paths that are marked runnable. For the first
+// version in a path's queue, it asks the planner for the next step and carries that out, until the version is finished
+// or has to wait. Whatever ends a wait must resume the path, or the version is not looked at again. backlog.go
+// describes the whole.
 
-// resumeRetries resumes the paths whose time has come. Thousands may wait for many turns.
+// resumeRetries resumes the paths whose retry time has come. Thousands of paths may wait for many turns, so it visits
+// them only when the earliest time, nextRetry, is reached.
 func (rc *receiver) resumeRetries(now time.Time) {
 	if wait := rc.nextRetry.Sub(now); wait > 0 && rc.paths.count(retrying) > 0 {
 		rc.loop.WakeIn(wait)
@@ -35,7 +39,7 @@ func (rc *receiver) resumeRetries(now time.Time) {
 	}
 }
 
-// advanceAll works on all versions that can go on.
+// advanceAll advances every incoming version as far as it can go in this turn, and applies the complete batches.
 func (rc *receiver) advanceAll(now time.Time) {
 	rc.resumeRetries(now)
 	rc.queueWaiting()
@@ -52,8 +56,9 @@ func (rc *receiver) advanceAll(now time.Time) {
 	}
 }
 
-// advanceRunnable works on the runnable paths until none is left: parents first, but for deletions children first. The
-// links of a batch follow its other entries, which may be their targets.
+// advanceRunnable advances the runnable paths until none is left. Parents come before their children, except that
+// deletions come last and in the reverse order. The symbolic links of a batch follow its other entries, which may be
+// their targets.
 func (rc *receiver) advanceRunnable(now time.Time) {
 	for rc.paths.count(runnable) > 0 {
 		paths := rc.paths.sorted(runnable)
@@ -85,16 +90,22 @@ func (rc *receiver) advance(path string, now time.Time) {
 	}
 }
 
-// advanceFirst works on the first version in the queue of a path. It returns true if another one is the first by now.
+// advanceFirst takes the first version in the queue of path through as many steps as possible. It returns true if
+// another version is now first, or the queue is empty, and false if the path has to wait. It is also called for a held
+// path with an empty queue.
 func (rc *receiver) advanceFirst(path string, now time.Time) bool {
 	in := rc.at(path).first()
 	if in != nil {
-		in.obstacle.path = ""               // if it still has to wait, a step finds that again
-		rc.scanner.readAheadOfBacklog(path) // the version must not replace bytes that nobody has seen
+		// If the version still has to wait for another path, the next step finds that again.
+		in.obstacle.path = ""
+		// A pending read of the local file goes first, because the version must not replace unread changes.
+		rc.scanner.readAheadOfBacklog(path)
 	}
 	f := rc.backlog.facts(path, rc.at(path), now)
 	for {
 		s, o := rc.planner.step(in, &f, now)
+		// Only a few steps can handle a directory together with its bundle. Before any other step, the bundle is
+		// opened.
 		if o.why != reconcile.ForScan && in != nil && in.bundle != nil && !in.inProgress() && !rc.keepsBundle(in, s) {
 			if s.Do == reconcile.DoUpdateTree && rc.groupFurther(in) {
 				return false
@@ -110,7 +121,8 @@ func (rc *receiver) advanceFirst(path string, now time.Time) bool {
 			rc.closeToOpen.GivenUp(path)
 			fallthrough
 		case s.Do == reconcile.DoDrop:
-			if s.Do == reconcile.DoDrop && !f.Incoming.Overtaken && rc.waiting.Has(path, in.theirs) { // else it is queued again
+			// A stored copy of the version must go too, or queueWaiting would queue it again.
+			if s.Do == reconcile.DoDrop && !f.Incoming.Overtaken && rc.waiting.Has(path, in.theirs) {
 				rc.waiting.Drop(path)
 			}
 			rc.endIncoming(in)
@@ -125,10 +137,12 @@ func (rc *receiver) advanceFirst(path string, now time.Time) bool {
 			rc.problem(path, "", "")
 			rc.lostVersions.Report(path, lostversions.LostContent)
 			rc.approvals.release(path).unseen = true
-			rc.forceRehash(path) // it was read from the disk, and peers are served from the cache
+			// The file is hashed again: the first read bypassed the page cache, from which peers are served.
+			rc.forceRehash(path)
 			rc.markForScan(path)
 			return false
-		case in == nil || f.Change.Found || s.Do == reconcile.DoRead: // the step is about what was changed here
+		// The step concerns a local change, which the scanner or the publisher handles.
+		case in == nil || f.Change.Found || s.Do == reconcile.DoRead:
 			return false
 		case s.Do == reconcile.DoWait:
 			rc.pauseVersion(in, s, now)
@@ -155,7 +169,7 @@ func (rc *receiver) advanceFirst(path string, now time.Time) bool {
 	}
 }
 
-// pauseVersion schedules the retry of a version that has to wait.
+// pauseVersion arranges for a version to be resumed when the wait that the step s describes is over.
 func (rc *receiver) pauseVersion(in *incoming, s reconcile.Step, now time.Time) {
 	switch {
 	case s.For == reconcile.ForPath:
@@ -168,7 +182,8 @@ func (rc *receiver) pauseVersion(in *incoming, s reconcile.Step, now time.Time) 
 	}
 }
 
-// prepare takes a step that only prepares another. Then it notes the outcome in f, and returns true.
+// prepare carries out s if it only prepares a later step. If again is true, it has updated the facts f, and the caller
+// must ask for the next step. Otherwise the caller goes on to carryOut, which has no action of its own for these steps.
 func (rc *receiver) prepare(in *incoming, s reconcile.Step, f *reconcile.Facts) (again bool, err error) {
 	switch s.Do {
 	case reconcile.DoUnlink:
@@ -190,7 +205,8 @@ func (rc *receiver) prepare(in *incoming, s reconcile.Step, f *reconcile.Facts) 
 	return true, err
 }
 
-// getContent is prepare for DoFetch. The content may be had at once, as another name of a file that is here.
+// getContent carries out DoFetch for prepare. It usually starts a download. But if the version is a hard link to a file
+// that is already here, the content is ready at once, and again is true.
 func (rc *receiver) getContent(in *incoming, s reconcile.Step, f *reconcile.Facts) (again bool, err error) {
 	switch s.For {
 	case reconcile.ForUnstorableName:
@@ -203,7 +219,9 @@ func (rc *receiver) getContent(in *incoming, s reconcile.Step, f *reconcile.Fact
 		}
 		return false, err
 	}
-	// A group checks its paths when it is committed, and the difference from a small file costs little.
+	// A local change would make the download useless, so the path is checked first. That is skipped if an existing file
+	// is replaced by a group: the group checks its paths when it commits, and the download of a small file costs
+	// little.
 	if checkedLater := f.LocalState.LastWritten == merkle.File && rc.suitsGroup(in, s.Plan, f); !checkedLater {
 		if err := rc.applier.verifyUnchanged(in.path, in.theirs); err != nil {
 			return false, err
@@ -215,7 +233,7 @@ func (rc *receiver) getContent(in *incoming, s reconcile.Step, f *reconcile.Fact
 	return false, rc.applier.fetch(in)
 }
 
-// carryOut takes a step that finishes a version, or hands it on.
+// carryOut carries out a step that finishes a version, or that hands it to a batch, a staged directory or a merge.
 func (rc *receiver) carryOut(in *incoming, s reconcile.Step) error {
 	if err := rc.applier.setAsideJoinFiles(in, s); err != nil {
 		return err
@@ -234,7 +252,8 @@ func (rc *receiver) carryOut(in *incoming, s reconcile.Step) error {
 	case reconcile.DoUpdateTree:
 		rc.applier.applyInTree(in, s.Plan.Entry)
 	case reconcile.DoSkip:
-		if rc.rules.Unread(in.path) { // the peer must not take it for delivered
+		// The path may only seem ignored. Skipping it would acknowledge it, and the peer would count it as delivered.
+		if rc.rules.Unread(in.path) {
 			return errRulesUnread
 		}
 		if in.withheld && !rc.applier.ignoresIncoming(in) {
@@ -260,8 +279,11 @@ func (rc *receiver) carryOut(in *incoming, s reconcile.Step) error {
 	return nil
 }
 
-// deleteForgotten deletes, in this node's name, what no peer has any more: the tombstone was dropped everywhere else,
-// or the content is lost. A version that no peer ever had only seems forgotten: it gets a stamp above the horizon.
+// deleteForgotten deletes a synced file that no peer has any more, either because the peers have deleted it and dropped
+// the tombstone, or because its content is lost. The deletion is published as a change of this node.
+//
+// A version that this node has made and never delivered only seems to be deleted by the peers. It is published again
+// instead, with a stamp above the horizon.
 func (rc *receiver) deleteForgotten(in *incoming) error {
 	op, err := rc.begin(merkle.Token{})
 	if err != nil {
@@ -279,8 +301,8 @@ func (rc *receiver) deleteForgotten(in *incoming) error {
 	return rc.applier.applyOwn(in, reconcile.Plan{Entry: op.deletion(in.theirs)}, op, noFlush)
 }
 
-// republishLocal replaces a lost save, crash remnants or a version without content by a new version of what is on this
-// disk.
+// republishLocal rejects an incoming version, by publishing the file on this disk as its successor. That is done for a
+// save whose content a crash has lost, a crash remnant, and a version whose content no member has.
 func (rc *receiver) republishLocal(in *incoming) error {
 	if in.own && in.givenUp {
 		return rc.backlog.replaceSynced(in)
@@ -302,7 +324,8 @@ func (rc *receiver) republishLocal(in *incoming) error {
 	return nil
 }
 
-// awaitObstacle makes a version wait for an obstacle that step has found, and starts what removes it.
+// awaitObstacle makes a version wait for the obstacle that planner.step has found. If this node can remove the
+// obstacle, as by reading a directory or downloading a file, it starts that work.
 func (rc *receiver) awaitObstacle(in *incoming, o obstacle, now time.Time) {
 	if inUse, ok := errors.AsType[inuse.Reason](o.cause); ok {
 		rc.applier.waitWhileInUse(in, inUse, now)
@@ -310,7 +333,11 @@ func (rc *receiver) awaitObstacle(in *incoming, o obstacle, now time.Time) {
 	}
 	switch o.why {
 	case reconcile.ForScan:
-		rc.readOwnFiles(in, o.path, now)
+		// This node may adopt the version for a file of its own, so that directory is read next if it is listed.
+		rc.planner.leader(in).NoteLed(now)
+		if h := rc.at(o.path).hashing; h != nil && h.dir != nil {
+			rc.scanner.readForAdoption(h.dir)
+		}
 	case reconcile.ForContent:
 		rc.mountView.addDemand(o.path).guessed = false
 	case reconcile.ForUpload:
@@ -323,13 +350,5 @@ func (rc *receiver) awaitObstacle(in *incoming, o obstacle, now time.Time) {
 		rc.backlog.awaitPath(in, o.path, now)
 	} else {
 		rc.retryAt(in.path, o.until, now)
-	}
-}
-
-// readOwnFiles has that directory read, if it is listed.
-func (rc *receiver) readOwnFiles(in *incoming, dir string, now time.Time) {
-	rc.planner.leader(in).NoteLed(now)
-	if h := rc.at(dir).hashing; h != nil && h.dir != nil {
-		rc.scanner.readForAdoption(h.dir)
 	}
 }

@@ -14,9 +14,10 @@ import (
 	"resonate/syncproto"
 )
 
-// This file queues a peer's bundle with its directory, and writes it with a group. backlog_bundle.go describes bundles.
+// This file queues a peer's bundle of small files together with its directory, and writes the files as part of a group
+// (receive_group.go). backlog_bundle.go describes bundles.
 
-// bundleOf returns the files that an announcement has with it, nil if there are none.
+// bundleOf returns the bundle in p's announcement a, or nil if it has none. A forbidden path in it is an error.
 func bundleOf(p *peer, a *syncproto.Announcement) (*inBundle, error) {
 	if len(a.Files) == 0 {
 		return nil, nil
@@ -30,14 +31,20 @@ func bundleOf(p *peer, a *syncproto.Announcement) (*inBundle, error) {
 	return b, nil
 }
 
-// enqueueWithBundle is enqueue for a directory with a bundle.
+// enqueueWithBundle queues the version of a directory that came with the bundle b. There are four cases, in this order:
+//
+//   - The directory is new here, and small enough to be staged. The bundle is attached to its version.
+//   - The same bundle is queued already. The peer becomes another announcer of it.
+//   - The bundle can wait in the directory's queue as a further one (receive_morebundles.go).
+//   - Otherwise its files are queued one by one.
 func (rc *receiver) enqueueWithBundle(in *incoming, b *inBundle) {
 	p, queue := in.from[0], rc.at(in.path).incoming
 	for _, path := range b.paths {
 		p.NoteAnswered(path)
 	}
 	same := slices.IndexFunc(queue, func(o *incoming) bool { return o.bundle.equals(b) && merkle.SameEntry(o.theirs, in.theirs) })
-	apart := rc.openBatches[p] != nil || slices.ContainsFunc(b.paths, appfiles.MayFollow) // each file may have to wait
+	// Files need queues of their own if they are part of a batch, or may have to wait for others of their unit.
+	apart := rc.openBatches[p] != nil || slices.ContainsFunc(b.paths, appfiles.MayFollow)
 	switch {
 	case len(queue) == 0 && rc.tree.Get(in.path) == nil && in.below < maxStaged && !apart:
 		rc.backlog.enqueueAnnounced(in)
@@ -55,7 +62,7 @@ func (rc *receiver) enqueueWithBundle(in *incoming, b *inBundle) {
 	}
 }
 
-// keepsBundle reports whether a step of a directory leaves its bundle closed.
+// keepsBundle reports whether the version of a directory can take the step s with its bundle still attached.
 func (rc *receiver) keepsBundle(in *incoming, s reconcile.Step) bool {
 	switch s.Do {
 	case reconcile.DoWait:
@@ -66,8 +73,9 @@ func (rc *receiver) keepsBundle(in *incoming, s reconcile.Step) bool {
 	return s.Do == reconcile.DoCreateParent
 }
 
-// bundleJoins reports whether a bundle can join a group as a whole. Nothing must be known of its paths. Its files then
-// differ only in their versions, so reconcile.Next is asked once for each of these.
+// bundleJoins reports whether the bundle of a directory can join a group as a whole, on the fast path s. Every file
+// must be new here, and need no special treatment. Such files differ only in their versions, so reconcile.Next is asked
+// only when the version differs from that of the previous file.
 func (rc *receiver) bundleJoins(in *incoming, s fastPath) bool {
 	b := in.bundle
 	if b.contents == nil || !rc.allows(s, b.paths...) || !rc.isNewHere(in) || rc.metadata.HasDefault(b.paths[0]) {
@@ -93,7 +101,9 @@ func (rc *receiver) isNewHere(in *incoming) bool {
 	})
 }
 
-// writeBundle writes the files of a bundle into its temporary directory. It runs on a worker.
+// writeBundle writes the files of w's bundle into the temporary directory of w. It runs on a worker. A file that cannot
+// be written is added to w.unwritten, to be applied separately. An error is returned only if names clash on this disk,
+// or a failed file cannot be removed.
 func (rc *receiver) writeBundle(w *groupPath, dir *openDir, arrival folder.Arrival) error {
 	b := w.bundle
 	w.written = newBundled(len(b.files))
@@ -132,7 +142,8 @@ func (rc *receiver) enqueueUnwritten(w *groupPath) {
 	}
 }
 
-// commitBundle adds the written files of a bundle to the tree.
+// commitBundle enters the written files of w's bundle into the tree and the records, and announces them to the other
+// peers. The files are already in place.
 func (rc *receiver) commitBundle(w *groupPath) {
 	in, b, done := w.in, w.bundle, w.written
 	if b == nil || len(done.Files) == 0 {
@@ -147,7 +158,9 @@ func (rc *receiver) commitBundle(w *groupPath) {
 	now := time.Now()
 	for n, path := range done.paths {
 		e := done.Files[n].Entry()
-		rc.reportNotInherited(path, rc.metadata.Inherit(path, &e)) // only now it has a record
+		// Inherited metadata can be set only now that the file has a record.
+		rc.reportNotInherited(path, rc.metadata.Inherit(path, &e))
+		// A write within the same clock tick would not change the mtime, so such a file is read again later.
 		if rc.tick.Within(now.UnixNano(), done.Disk(n).MTime) {
 			rc.applier.rereadStaged(path, now)
 		}

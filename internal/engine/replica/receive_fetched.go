@@ -13,9 +13,10 @@ import (
 	"resonate/syncproto"
 )
 
-// This file continues with a version when its fetch or search has ended, and prefetches the files that peers offer.
+// This file handles the results of package fetcher: it continues with a version whose download or search has ended. It
+// also starts prefetches, which download a large new file while its sender is still hashing it.
 
-// collectFetched takes the results of the fetches and searches that have ended.
+// collectFetched passes the result of each finished fetch or search to the version or script that has requested it.
 func (rc *receiver) collectFetched(now time.Time) {
 	for res := range rc.backlog.fetcher.Results() {
 		queue := rc.at(res.Path).incoming
@@ -30,7 +31,8 @@ func (rc *receiver) collectFetched(now time.Time) {
 	}
 }
 
-// fetched continues with a version whose fetch or search has ended.
+// fetched records the result of a fetch or search in the version: its content, or when to try again. The caller resumes
+// the path. backlog_sources.go describes what follows if no peer had the content.
 func (rc *receiver) fetched(in *incoming, res fetcher.Result, now time.Time) {
 	if res.Err != nil && rc.ctx.Err() != nil {
 		in.pause(reconcile.ForRetry, now.Add(waitAgain)) // the node is stopping, which is no problem of this version
@@ -44,7 +46,8 @@ func (rc *receiver) fetched(in *incoming, res fetcher.Result, now time.Time) {
 		}
 		in.content = placer.Written(res.Job.Temp, res.Disk, res.Job.Blocks)
 		rc.bases.Adopt(in.path, in.theirs.Content, res.Data)
-	case fetcher.Missing: // usually the peer has another version by now, and will announce it
+	// No source had the content. Usually the peer has a newer version by now, and will announce it.
+	case fetcher.Missing:
 		in.tries++
 		in.pause(reconcile.ForSource, now.Add(in.want.RetryAfter(now.Sub(in.receivedAt))))
 		rc.backlog.withheld.missed(in, false)
@@ -71,7 +74,8 @@ func (rc *receiver) fetched(in *incoming, res fetcher.Result, now time.Time) {
 	}
 }
 
-// handleOffer handles the blocks that a peer offers of a file that it is still reading.
+// handleOffer handles p's offer of the first blocks of a file that p is still hashing, and so cannot announce yet. It
+// starts or continues a prefetch if the file is wanted.
 func (rc *receiver) handleOffer(p *peer, m *syncproto.Offer) error {
 	if err := folder.Allowed(m.Path); err != nil {
 		return err
@@ -99,8 +103,8 @@ func (rc *receiver) wantsOffer(m *syncproto.Offer) bool {
 	return err == nil && uint64(m.Size) <= free/2
 }
 
-// handOver passes the fetched file that in no longer needs to a version that differs only in its path. That happens
-// when a file is renamed while it is being sent.
+// handOver passes the fetched temporary file of a finished version to a queued version that differs only in its path,
+// and reports whether there was one. That saves a second download if a file is renamed while it is being sent.
 func (rc *receiver) handOver(in *incoming) bool {
 	if in.theirs.Kind != merkle.File || in.theirs.Size == 0 || !in.theirs.Link.IsZero() {
 		return false

@@ -8,13 +8,16 @@ import (
 	"resonate/syncproto"
 )
 
-// This file connects package mergequery to the incoming versions: a node that cannot merge a conflict asks its authors.
+// Only the authors of two conflicting versions may have their common base. So a node that cannot merge a conflict asks
+// the authors whether they will, before it makes a conflict copy. Package mergequery has the rules, and this file
+// connects it to the sessions and the incoming versions.
 
-// maxBeforeQuery is the length of the queue to a peer above which merge queries and their answers are dropped. The
-// asker would give up before they arrive.
+// maxBeforeQuery is the length of a peer's send queue from which merge queries and their answers are dropped. The node
+// that asks would time out before they arrived.
 const maxBeforeQuery = 1 << 16
 
-// querySender returns the function that queues merge queries and answers for a peer; nil for one that answers none.
+// querySender returns the function that queues merge queries and answers for p. It returns nil if p's hello shows that
+// it does not support them.
 func (rc *receiver) querySender(p *peer, h *syncproto.Hello) func(*syncproto.MergeQuery) {
 	if !h.MergeQueries {
 		return nil
@@ -23,7 +26,8 @@ func (rc *receiver) querySender(p *peer, h *syncproto.Hello) func(*syncproto.Mer
 		if p.Queued() >= maxBeforeQuery {
 			return
 		}
-		if !m.Done { // in a new session the peer may not have asked for this node's version yet
+		// A query needs this node's version, which the peer of a new session may not have asked for yet.
+		if !m.Done {
 			p.Announce(m.Path, true)
 		}
 		p.QueueMessage(m)
@@ -31,7 +35,8 @@ func (rc *receiver) querySender(p *peer, h *syncproto.Hello) func(*syncproto.Mer
 	}
 }
 
-// askAuthors asks the authors of two conflicting versions whether they merge them.
+// askAuthors asks the authors of the incoming and the synced version whether they will merge the two. It stores the
+// state of that question in f.
 func (rc *receiver) askAuthors(in *incoming, f *reconcile.Facts) {
 	now := time.Now()
 	if in.question == nil {
@@ -58,7 +63,8 @@ func (rc *receiver) handleMergeQuery(p *peer, m *syncproto.MergeQuery) error {
 	return nil
 }
 
-// mayResolve reports whether this node is about to resolve a conflict at a query's path, without waiting for a user.
+// mayResolve reports whether this node is about to resolve a conflict at the path of the query m, without waiting for a
+// user. The answer to the query is delayed while that is so.
 func (rc *receiver) mayResolve(m *syncproto.MergeQuery, now time.Time) bool {
 	p := rc.at(m.Path)
 	switch in := p.first(); {

@@ -2,24 +2,26 @@ package replica
 
 import "slices"
 
-// A directory with more small files than fit one bundle is announced again with each further bundle. Each of these
-// waits in the queue of the directory, behind its version, so that whatever waits for incoming files also sees them.
+// A directory with more small files than fit into one bundle (backlog_bundle.go) is announced again with each further
+// bundle. Each further bundle is attached to a repeat of the directory's version, which waits in the directory's queue.
+// Code that waits for incoming files therefore sees these files too.
 //
-// A further bundle joins the group of its directory, or a later one once that is in place. A large directory therefore
-// grows as its bundles arrive. To rename it as a whole, this node would have to hold back the acknowledgements and the
-// edits of all its files until the last has crossed the line.
+// A further bundle joins the group of its directory, or a later group if the directory is already in place. So a large
+// directory grows as its bundles arrive. To make it appear all at once, this node would have to delay the
+// acknowledgements and the edits of all its files until the last bundle had been transferred.
 
-// maxFurther is how many bundles of one directory are staged at a time. The loop may put them in place in one turn.
+// maxFurther is how many further bundles of one directory are staged at a time. It bounds the work of a turn, in which
+// the loop may put all of them in place.
 const maxFurther = 4
 
-// mayQueueFurther reports whether b can wait in the queue of a directory. A mount must be notified of each file on its
-// way.
+// mayQueueFurther reports whether b can wait unopened in the queue of dir. It must include its contents, and overlap no
+// queued bundle. It also cannot if notices are in use, because a mount has to know of each file that is on its way.
 func (rc *receiver) mayQueueFurther(dir string, b *inBundle) bool {
 	return b.contents != nil && !rc.sessions.UsesNotices() &&
 		!slices.ContainsFunc(rc.at(dir).incoming, func(in *incoming) bool { return in.bundle.overlaps(b) })
 }
 
-// enqueueFurther queues the version of a directory, and behind it a copy that has the bundle.
+// enqueueFurther queues the version of a directory, and behind it a repeat of that version, to which it attaches b.
 func (rc *receiver) enqueueFurther(in *incoming, b *inBundle) {
 	further := &incoming{
 		path: in.path, theirs: in.theirs, from: slices.Clone(in.from), acks: slices.Clone(shareAcks(in.acks, 1)), further: true,
@@ -34,7 +36,8 @@ func (rc *receiver) enqueueFurther(in *incoming, b *inBundle) {
 	}
 }
 
-// gatherFurther adds a further bundle to the group that gathers its directory, as a whole or file by file.
+// gatherFurther adds a further bundle to b, the group in which its directory is being staged. If the bundle cannot join
+// as a whole, it is opened.
 func (rc *receiver) gatherFurther(b *applyGroup, in *incoming) {
 	if rc.bundleJoins(in, groupAside) {
 		b.addFurther(in)
@@ -48,8 +51,9 @@ func (b *applyGroup) addFurther(in *incoming) {
 	b.add(&groupPath{in: in, entry: in.theirs, bundle: in.bundle})
 }
 
-// groupFurther groups the bundles at the head of a directory's queue, and reports whether there were any. The first
-// version in the queue has nothing else left to do, so neither have the copies that the same peer has announced.
+// groupFurther adds the further bundles at the head of a directory's queue to a group, and reports whether first was
+// among them. The caller has found that first needs no work apart from its bundle. The same then holds for the repeats
+// that the same peer has announced.
 func (rc *receiver) groupFurther(first *incoming) bool {
 	queue := rc.at(first.path).incoming
 	for _, in := range queue[:min(len(queue), maxFurther)] {

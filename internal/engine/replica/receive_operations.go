@@ -17,31 +17,40 @@ import (
 	"resonate/syncproto"
 )
 
-// A peer's move or recursive deletion is carried out when its intent is on the disk. The reader of the session reads on
-// meanwhile, as long as more of the same kind follow, so that a burst of them shares a flush. Any other message waits
-// for them. Moves are queued with the notes, in package moves, and deletions here.
+// A peer can send a move or a recursive deletion as one operation, which this node repeats with one rename. The
+// operation's intent must be durable first, and a flush for each of a thousand operations would be slow.
+//
+// So the goroutine that reads a session does not wait for an operation as long as more of the same kind follow, and
+// they share a flush. Any other message waits until the earlier operations have been tried, which keeps the peer's
+// order. Moves are queued in package moves. Deletions are queued here, and applied by receive_remove.go.
 
 // maxRemovals is how many recursive deletions of one peer may wait for a flush.
 const maxRemovals = 1024
 
-// A delivery hands the messages of one session to the loop, in order.
+// A delivery hands the messages of one session from its reading goroutine to the loop, in order.
 type delivery struct {
-	removals []*queuedRemoval // the loop's
+	// removals has the recursive deletions that are not carried out yet. Only the loop uses it.
+	removals []*queuedRemoval
 
-	// These are the reader's.
+	// Only the reading goroutine uses these fields.
 	afterMove bool          // the last message was a move
-	unawaited int           // how many removals were added since it last waited
-	last      chan struct{} // closed when the last one is done
+	unawaited int           // how many deletions it has queued since it last waited
+	last      chan struct{} // closed when the last of those is done; nil if there is none
 }
 
+// A queuedRemoval is a peer's recursive deletion that waits for the flush of its intent, or for earlier deletions.
 type queuedRemoval struct {
 	message *syncproto.RemoveAll
-	intent  *index.Intent // nil: none was logged ahead
-	ready   bool
-	done    chan struct{}
+	// intent is set once the intent is durable. It stays nil if none could be logged in advance.
+	intent *index.Intent
+	// ready is true if the deletion waits for no flush.
+	ready bool
+	// done is closed when the deletion has been handled.
+	done chan struct{}
 }
 
-// deliver hands a message to the loop. It returns when that is taken in, or queued as an operation.
+// deliver hands m to the loop. It runs on the session's reading goroutine. For a move or a recursive deletion it does
+// not wait for the result. For any other message it returns when the loop has handled it.
 func (q *delivery) deliver(ctx context.Context, rc *receiver, p *peer, m syncproto.Message) (err error) {
 	_, isMove := m.(*syncproto.Move)
 	removal, isRemoval := m.(*syncproto.RemoveAll)
@@ -77,14 +86,16 @@ func (q *delivery) deliver(ctx context.Context, rc *receiver, p *peer, m syncpro
 	return err
 }
 
-// handleOrClose handles a message for which the reader does not wait.
+// handleOrClose handles a message whose result the reading goroutine does not wait for. It therefore closes the session
+// itself after an error.
 func (rc *receiver) handleOrClose(p *peer, m syncproto.Message) {
 	if err := rc.sessions.Handle(p, m); err != nil {
 		p.Close(err)
 	}
 }
 
-// addRemoval queues a deletion. One that depends on an earlier one is not known well enough for an intent yet.
+// addRemoval queues a recursive deletion, and starts to flush its intent. If the deletion cannot be derived yet, as
+// when it depends on an earlier one, no intent is logged until its turn comes.
 func (q *delivery) addRemoval(rc *receiver, p *peer, o *queuedRemoval) {
 	q.removals = append(q.removals, o)
 	op := removalOf(p, o.message)
@@ -104,7 +115,7 @@ func (q *delivery) addRemoval(rc *receiver, p *peer, o *queuedRemoval) {
 	q.runRemovals(rc, p)
 }
 
-// runRemovals carries out the deletions at the front that are ready.
+// runRemovals carries out the queued deletions in order, up to the first that still waits for its flush.
 func (q *delivery) runRemovals(rc *receiver, p *peer) {
 	for len(q.removals) > 0 && q.removals[0].ready {
 		o := q.removals[0]
@@ -118,13 +129,15 @@ func (q *delivery) runRemovals(rc *receiver, p *peer) {
 	}
 }
 
+// removalOf converts p's message to an operation.
 func removalOf(p *peer, m *syncproto.RemoveAll) *treeOp {
 	op := &treeOp{seq: m.Seq, from: m.Path, state: m.State, by: author(p, m.Author, m.Stamp, m.Token)}
 	op.setUncertain(m.Uncertain)
 	return op
 }
 
-// canDeriveRemoval reports whether the subtree of a recursive deletion is as its author had it, and nothing is pending.
+// canDeriveRemoval reports whether this node can compute the tombstones of a recursive deletion by itself. Its subtree
+// must be exactly the one that the author deleted, and have no pending work.
 func (rc *receiver) canDeriveRemoval(op *treeOp) bool {
 	if rc.unclean || !rc.catalog.Scanned() || op.by.Node == rc.self || rc.tree.State(op.from) != op.state || !rc.tree.Get(op.from).Live() {
 		return false
@@ -132,8 +145,10 @@ func (rc *receiver) canDeriveRemoval(op *treeOp) bool {
 	return len(rc.reread.Below(op.from, reread.Boot)) == 0 && !rc.paths.any(inbound, folder.Below(op.from)) && rc.mayApplyWhole(op)
 }
 
-// handleRemoveAll applies a peer's recursive deletion with one rename(2), or else path by path. flushed is its intent,
-// if that is durable already.
+// handleRemoveAll handles a peer's recursive deletion. If this node cannot derive the tombstones, or the deletion
+// bypasses a lock that is held here, it asks the peer to announce them one by one. Otherwise it moves the directory to
+// the history with one rename(2) or, failing that, queues a deletion for each path. flushed is the intent if that is
+// durable already, or nil.
 func (rc *receiver) handleRemoveAll(p *peer, m *syncproto.RemoveAll, flushed *index.Intent) error {
 	if err := folder.Allowed(m.Path); err != nil {
 		return err
@@ -152,7 +167,8 @@ func (rc *receiver) handleRemoveAll(p *peer, m *syncproto.RemoveAll, flushed *in
 	return nil
 }
 
-// appliedTreeOp audits and forwards an operation that was carried out as one. from is the peer that has sent it.
+// appliedTreeOp records in the audit log an operation that was applied as a whole, and forwards it to the other peers.
+// from is the peer that has sent it.
 func (rc *receiver) appliedTreeOp(op *treeOp, from *peer) {
 	rc.closeToOpen.Touch(op.from)
 	rc.closeToOpen.Touch(op.to)
@@ -160,7 +176,7 @@ func (rc *receiver) appliedTreeOp(op *treeOp, from *peer) {
 	rc.announceTreeOp(op, from)
 }
 
-// intentOf returns the intent of an operation that this node can derive.
+// intentOf returns the intent of a move or a recursive deletion. The tree must still be as it was before the operation.
 func (rc *receiver) intentOf(o *treeOp) index.Intent {
 	from := rc.tree.Get(o.from)
 	if o.to == "" {
@@ -180,7 +196,8 @@ func (rc *receiver) intentOf(o *treeOp) index.Intent {
 	return i
 }
 
-// intendTreeOp logs the intent of an operation that is about to be carried out, and ensures that one is durable.
+// intendTreeOp logs the intent of an operation that is about to be carried out, and returns it. It waits for a flush,
+// unless a matching intent was flushed in advance.
 func (rc *receiver) intendTreeOp(o *treeOp) (index.Intent, error) {
 	i := rc.intentOf(o)
 	ahead := o.flushed != nil && (o.flushed.Temp == "") == (i.Temp == "")
@@ -193,7 +210,8 @@ func (rc *receiver) intendTreeOp(o *treeOp) (index.Intent, error) {
 	return i, rc.flusher.Now()
 }
 
-// passesLock reports whether a peer's operation was made without a lock, and affects what is locked here.
+// passesLock reports whether a peer's operation was made without a lock, and affects a path that a user or program has
+// locked here. Such an operation must be applied path by path, so that keepDocument can defend the locked file.
 func (rc *receiver) passesLock(op *treeOp) bool {
 	if op.by.Token != (merkle.Token{}) {
 		return false

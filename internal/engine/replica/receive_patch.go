@@ -11,11 +11,15 @@ import (
 	"resonate/merkle"
 )
 
-// On a disk without clones, a small edit of a large file is applied as a patch to the spare version in the history
-// (folder/historydir/patch.go). The displaced file must then replace that spare. So a patched file never waits or goes
-// elsewhere: the loop swaps it in at once, or the patch is undone and the version is fetched whole.
+// On a disk that cannot clone files, a small edit of a large file would cost a whole copy. Instead, the changed blocks
+// are written into the spare, a whole earlier version that the history keeps, and the spare is swapped with the file
+// (folder/historydir/patch.go).
+//
+// The file that is swapped out must become the new spare. So a patched file can neither wait nor go anywhere else, such
+// as to a conflict copy. Either the loop swaps it in at once, or the patch is undone and the version is fetched whole.
 
-// patch starts a worker that applies the blocks which j has fetched as a patch.
+// patch starts a worker that writes the blocks fetched by j into the spare. Once the intent is durable, the loop calls
+// putPatched. If anything fails, the version stays queued and is resumed.
 func (rc *receiver) patch(in *incoming, j *transfer.Job) {
 	in.phase = phasePatching
 	rc.loop.Go(func() {
@@ -34,29 +38,28 @@ func (rc *receiver) patch(in *incoming, j *transfer.Job) {
 	})
 }
 
-// putPatched swaps a patched file in, and ends its version. If that is not the next step, it leaves the file alone.
+// putPatched swaps the patched file temp into place, and finishes the version. It returns errChangedHere if the file in
+// the folder has changed while the worker ran, or if the next step is no longer a plain replacement.
 func (rc *receiver) putPatched(in *incoming, j *transfer.Job, temp string, disk index.Disk) error {
 	info, err := rc.root.Lstat(in.path)
 	if err != nil || !rc.applier.mayPatch(in) || !j.Patch.Follows(info) || !rc.knownAt(in.path).Is(info) {
 		return errChangedHere
 	}
 	in.phase, in.content = phaseFlushed, placer.Written(temp, disk, j.Blocks)
-	if err := rc.applyPatched(in); err != nil {
-		in.phase, in.content = phasePatching, placer.Content{} // until the patch is undone
+	now := time.Now()
+	f := rc.backlog.facts(in.path, rc.at(in.path), now)
+	s, o := rc.planner.step(in, &f, now)
+	if s.Do != reconcile.DoPut || o.exists() || s.Plan.Copy != nil || !merkle.SameEntry(s.Plan.Entry, in.theirs) {
+		err = errChangedHere
+	} else {
+		err = rc.applier.applyQueued(in, s.Plan)
+	}
+	if err != nil {
+		// The version stays busy until the worker has undone the patch.
+		in.phase, in.content = phasePatching, placer.Content{}
 		return err
 	}
 	rc.log.Debug("patched", "path", in.path)
 	rc.endIncoming(in)
 	return nil
-}
-
-// applyPatched applies a version if its next step is a plain put.
-func (rc *receiver) applyPatched(in *incoming) error {
-	now := time.Now()
-	f := rc.backlog.facts(in.path, rc.at(in.path), now)
-	s, o := rc.planner.step(in, &f, now)
-	if s.Do != reconcile.DoPut || o.exists() || s.Plan.Copy != nil || !merkle.SameEntry(s.Plan.Entry, in.theirs) {
-		return errChangedHere
-	}
-	return rc.applier.applyQueued(in, s.Plan)
 }

@@ -11,10 +11,14 @@ import (
 	"resonate/pkg/appfiles"
 )
 
-// This file connects package postponed to the incoming versions. A stored version stays in its queue, without its
-// content, and takes the usual way once the file is closed.
+// A peer's version waits while a program here has the file open for writing, which may last for days. Meanwhile its
+// sender may leave, and other peers may need the version. So this file stores such versions on disk, with package
+// postponed, and announces them to the other peers.
+//
+// A stored version stays in its queue, but gives its temporary file to the store. It is applied in the usual way once
+// the file is closed.
 
-// storeWaiting stores the versions whose wait for a program is reported, and passes them on.
+// storeWaiting stores and forwards the versions that the status shows as waiting for a program.
 func (rc *receiver) storeWaiting(now time.Time) {
 	for _, path := range rc.waits.ForPrograms() {
 		in := rc.at(path).first()
@@ -32,7 +36,8 @@ func (rc *receiver) storeWaiting(now time.Time) {
 	rc.waiting.PruneAndSave()
 }
 
-// mayStore reports whether a version simply replaces or deletes a file, and lacks nothing but the program's close.
+// mayStore reports whether a version may be stored: it replaces or deletes a plain file without a conflict, and waits
+// for nothing but the program's close.
 func (rc *receiver) mayStore(in *incoming) bool {
 	p, e, mine := rc.at(in.path), in.theirs, rc.tree.Get(in.path)
 	moveAhead, _ := rc.notes.Awaited(in.path, e)
@@ -49,7 +54,8 @@ func (rc *receiver) mayStore(in *incoming) bool {
 	return true
 }
 
-// fitsDatabase reports whether a version and the other files of its database were made for each other.
+// fitsDatabase reports whether a version is consistent with the other files of its database on this disk. A journal is
+// not if the database has a change that its sender lacks. A database is not if a local journal has such commits.
 func (rc *receiver) fitsDatabase(in *incoming) bool {
 	if database := rc.backlog.databaseOf(in.path); database != "" {
 		// This is asked in each turn, so it must not start a scan, which would cause the next turn.
@@ -58,7 +64,8 @@ func (rc *receiver) fitsDatabase(in *incoming) bool {
 	return !rc.applier.hasUnseenJournal(in)
 }
 
-// storeSet stores the queued versions of some files, if all can be.
+// storeSet stores and announces the queued versions of files, which are one file, or a database and its journals. It
+// does nothing unless all of those versions may be stored.
 func (rc *receiver) storeSet(files []string, now time.Time) error {
 	isUnfit := func(path string) bool {
 		in := rc.at(path).first()
@@ -91,7 +98,8 @@ func (rc *receiver) storeSet(files []string, now time.Time) error {
 	return nil
 }
 
-// queueWaiting queues the stored versions that are in no queue: after a start, or if a later version was given up.
+// queueWaiting queues the stored versions that are in no queue, as after a start, or after a later version was dropped.
+// The versions of a stored set are known to belong together, so no peer has to prove that.
 func (rc *receiver) queueWaiting() {
 	for set := range rc.waiting.Sets() {
 		isQueued := func(path string) bool { return rc.at(path).is(inbound) }

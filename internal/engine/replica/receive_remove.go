@@ -9,7 +9,11 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// enqueueDeletions queues a deletion for each path of a peer's recursive deletion.
+// This file applies a peer's recursive deletion, either with one rename of the directory into the history, or path by
+// path. receive_operations.go chooses between the two.
+
+// enqueueDeletions queues a tombstone for each live path of p's recursive deletion. The last one to finish acknowledges
+// the operation.
 func (rc *receiver) enqueueDeletions(p *peer, op *treeOp) {
 	doomed := []string{op.from}
 	for path, e := range rc.tree.All(op.from) {
@@ -25,7 +29,8 @@ func (rc *receiver) enqueueDeletions(p *peer, op *treeOp) {
 	}
 }
 
-// removeWhole moves a directory with all its contents to the history, if they are exactly as recorded.
+// removeWhole moves the directory of op to the history with one rename, and reports whether it has. It does so only if
+// everything in the directory matches its record, because a local change must survive the deletion.
 func (rc *receiver) removeWhole(op *treeOp) bool {
 	dir := op.from
 	covers := folder.Below(dir)
@@ -42,7 +47,8 @@ func (rc *receiver) removeWhole(op *treeOp) bool {
 		return rc.notDoneAsOne(op, err)
 	}
 	res, err := rc.placer.MoveAway(placer.AwayLabels{Away: "apply.removeall", Back: "apply.back"}, dir, away, func() error {
-		if !rc.matchesRecords(dir, away) { // somebody wrote into it in that instant
+		// A program may have written into the directory between the check and the rename. It is then moved back.
+		if !rc.matchesRecords(dir, away) {
 			return errChangedHere
 		}
 		return nil
@@ -63,13 +69,15 @@ func (rc *receiver) removeWhole(op *treeOp) bool {
 	return true
 }
 
-// removed deletes a directory and all below it in the tree. It returns the number of deleted entries.
+// removed replaces dir and all live entries below it with tombstones by the given author, and drops their records. It
+// announces nothing, and returns the number of new tombstones.
 func (rc *receiver) removed(dir string, by reconcile.Author) (n int) {
 	doomed := []string{dir}
 	for path := range rc.tree.All(dir) {
 		doomed = append(doomed, path)
 	}
 	for _, path := range doomed {
+		// The file may have hard links outside the directory.
 		rc.scanner.scanOtherNames(path)
 	}
 	for _, path := range doomed {
@@ -85,8 +93,8 @@ func (rc *receiver) removed(dir string, by reconcile.Author) (n int) {
 	return n
 }
 
-// matchesRecords reports whether the directory at holds exactly what is recorded below dir, and no program has a file
-// there open for writing.
+// matchesRecords reports whether the directory at the path at contains exactly what is recorded below dir, and no
+// program has a file in it open for writing. at is dir itself, or the place to which dir has been moved.
 func (rc *receiver) matchesRecords(dir, at string) bool {
 	stats, err := rc.root.StatDir(at)
 	if err != nil {

@@ -17,29 +17,40 @@ import (
 	"resonate/pkg/appfiles/gitrepo"
 )
 
-// Each name of an inode has its own versions, and these arrive one by one. So metadata that were set through one name
-// may differ for a moment from the entry of another. A conflict copy, too, may use an inode whose metadata have changed
-// meanwhile. The loop therefore compares each new record with the synced entry. If they still differ when the path is
-// quiet, it applies the entry again. It sets the metadata in place, or gives the path its own file if other names of
-// the inode have other entries, or makes a hard link if the entries say that they are one file.
+// Hard links share one inode, but each name has its own versions, and these arrive one by one. So setting the mode or
+// the mtime through one name can make another name differ from its entry. A conflict copy, too, may use an inode whose
+// metadata have changed meanwhile. This file finds and repairs such differences:
+//
+//   1. Each new record is compared with its synced entry. A path that differs gets the flag metadataDiffers.
+//   2. The repair waits until the path has been quiet for quietTime, because the next version often removes the
+//      difference.
+//   3. If the path still differs, its entry is applied again. That sets the metadata in place, or gives the path an inode
+//      of its own if other names of the inode have other entries. Names whose entries say that they are one file are
+//      linked again.
+//
+// A file that differs from its record has a local change. It is scanned, and never repaired.
 
-// attempts counts the tries to make the disk match an entry.
+// attempts counts the attempts to make a path on disk match one entry.
 type attempts struct {
+	// entry is the hash of that entry. The count restarts when the path gets another one.
 	entry merkle.Hash
-	put   bool // the entry was applied again
-	n     int  // how many tries have failed
+	// put is true once the entry has been queued to be applied again, which is done only once.
+	put bool
+	n   int // how many tries have failed
 }
 
 // maxAttempts limits the tries at a path that a program keeps changing.
 const maxAttempts = 20
 
-// entryAndRecord returns the entry and the record of path, and whether the two have to match.
+// entryAndRecord returns the synced entry and the record of path. The last result is false if the two may differ, as
+// for a path that is deleted, ignored, held or not up to date on disk.
 func (rc *receiver) entryAndRecord(path string) (*merkle.Entry, index.Disk, bool) {
 	e, rec := rc.tree.Get(path), rc.catalog.Record(path)
 	if !e.Live() || rec == nil || rec.Behind || rec.Ignored || rec.Suspect || rec.Kind != e.Kind || rc.at(path).held != nil {
 		return nil, index.Disk{}, false
 	}
-	if gitrepo.RoleOf(path) == gitrepo.Index { // a refresh stays here, with its own time
+	// When git only refreshes its index, the change is not synced, so the local file keeps its own mtime.
+	if gitrepo.RoleOf(path) == gitrepo.Index {
 		return nil, index.Disk{}, false
 	}
 	return e, rec.Disk(), true
@@ -57,7 +68,8 @@ func (rc *receiver) scheduleRepairs(now time.Time) {
 	rc.paths.unmarkAll(justRecorded)
 }
 
-// findMetadataDiffs marks those of paths whose record differs from the synced entry.
+// findMetadataDiffs schedules a repair for each of paths whose record differs from its synced entry. It also checks the
+// other names of their inodes and of their hard links.
 func (rc *receiver) findMetadataDiffs(paths iter.Seq[string], now time.Time) {
 	links := make(map[merkle.Hash]bool)
 	for path := range paths {
@@ -87,7 +99,8 @@ func (rc *receiver) findMetadataDiffs(paths iter.Seq[string], now time.Time) {
 	maps.Copy(rc.relinked, links)
 }
 
-// compareNames schedules repairs for the names that should share an inode and do not.
+// compareNames schedules a repair for each name that should share an inode with another and does not. links has the
+// link IDs of the files to check.
 func (rc *receiver) compareNames(links map[merkle.Hash]bool, now time.Time) {
 	for link := range links {
 		for path, first := range rc.firstNames(link) {
@@ -107,7 +120,7 @@ func (rc *receiver) scheduleRepair(path string, e *merkle.Entry, now time.Time) 
 	}
 }
 
-// attemptsAt returns the tries so far to make path match e.
+// attemptsAt returns the attempts that have been made so far to make path match e.
 func (rc *receiver) attemptsAt(path string, e *merkle.Entry) attempts {
 	t, entry := rc.at(path).attempts, e.Hash()
 	if t.entry != entry {
@@ -116,8 +129,8 @@ func (rc *receiver) attemptsAt(path string, e *merkle.Entry) attempts {
 	return t
 }
 
-// firstNames maps each name with the given link ID to the first name of the same file, whose inode it must share. It
-// leaves out names that are not on disk as synced.
+// firstNames maps each name with the given link ID to the lexically first name of the same file, whose inode it must
+// share. It leaves out the names whose records do not match their entries.
 func (rc *receiver) firstNames(link merkle.Hash) map[string]string {
 	names := make(map[string]string)
 	var firsts []string // one for each file: names whose entries differ are different files
@@ -145,7 +158,8 @@ func (rc *receiver) repairMetadata(now time.Time) {
 			rc.loop.WakeIn(wait)
 			continue
 		}
-		if rc.at(path).held.staysHeld() { // it is checked again when it is undone
+		// A held change is not repaired. The path is checked again when the change is reverted.
+		if rc.at(path).held.staysHeld() {
 			rc.paths.setRepairAt(path, time.Time{})
 			continue
 		}
@@ -160,8 +174,8 @@ func (rc *receiver) repairMetadata(now time.Time) {
 	rc.compareAtRest(now)
 }
 
-// compareAtRest compares the names of hard-linked files once more when all work is done. The first comparison may have
-// used a name that was still changing.
+// compareAtRest checks the recently changed hard links once more when the node is idle. The first check may have used a
+// name that was still changing.
 func (rc *receiver) compareAtRest(now time.Time) {
 	if len(rc.relinked) == 0 || rc.backlog.busy(changing&^relinking) {
 		return
@@ -178,18 +192,21 @@ func (rc *receiver) compareAtRest(now time.Time) {
 		}
 	}
 	rc.compareNames(links, now)
-	rc.loop.WakeIn(0) // the root can be announced now
+	// The pending check has delayed the root, which the next turn can now announce.
+	rc.loop.WakeIn(0)
 }
 
 // scanIfChanged scans one name of a file if the inode has changed since the last scan. The kernel reports a change only
 // under the name that was used for it, and that name may be gone or reused by the time the loop scans it.
 func (rc *receiver) scanIfChanged(path string) {
 	_, disk, ok := rc.entryAndRecord(path)
-	if !ok || disk.Kind != merkle.File || rc.reread.Has(path, reread.Tick) { // it is read anyway after the tick
+	// A file that is queued for a reread after the clock tick needs no scan.
+	if !ok || disk.Kind != merkle.File || rc.reread.Has(path, reread.Tick) {
 		return
 	}
 	info, err := rc.root.Lstat(path)
-	ahead := info.CTime > time.Now().UnixNano() // the clock was set back: each scan would find a change
+	// A ctime in the future means that the clock was set back. Every scan would then find a change.
+	ahead := info.CTime > time.Now().UnixNano()
 	// Treat it like an event: the file may have changed in the same clock tick as the last scan.
 	v := rc.scanner.verdict(disk, info, changecheck.Evidence{Writes: changecheck.Excluded, Event: true})
 	if err != nil || !v.SameContentAndMode() || v == changecheck.Attributes && !ahead {
@@ -197,7 +214,8 @@ func (rc *receiver) scanIfChanged(path string) {
 	}
 }
 
-// repairPath applies the synced entry of path again.
+// repairPath makes path match its synced entry, if it still differs. It queues the entry to be applied again or, if
+// only the inode is wrong, links the path to the file's first name.
 func (rc *receiver) repairPath(path string) {
 	e, disk, ok := rc.entryAndRecord(path)
 	if !ok {
@@ -210,7 +228,8 @@ func (rc *receiver) repairPath(path string) {
 	}
 	info, err := rc.root.Lstat(path)
 	if err != nil || !folder.SameDisk(disk, info) || !rc.scanner.attributesAsRecorded(path, info) {
-		rc.markForScan(path) // records or publishes it, unless it is unchanged after all
+		// The file differs from its record, so a scan must record or publish that first.
+		rc.markForScan(path)
 		rc.tryAgain(path, e, 1)
 		return
 	}
@@ -224,7 +243,8 @@ func (rc *receiver) repairPath(path string) {
 	rc.backlog.fetchFirst(path, nil)
 }
 
-// rejoin makes path another name of the file first.
+// rejoin replaces the file at path with a hard link to first. After a failure it schedules a retry, unless the disk
+// cannot make the link.
 func (rc *receiver) rejoin(path, first string, e *merkle.Entry) {
 	var link placer.Content
 	linked, err := rc.applier.linkWith(&link, path, e, first)
@@ -248,7 +268,7 @@ func (rc *receiver) rejoin(path, first string, e *merkle.Entry) {
 	rc.tryAgain(path, e, 1)
 }
 
-// tryAgain counts n failed tries to make path match e. It schedules another unless there were too many.
+// tryAgain counts n failed attempts to make path match e, and schedules another unless that reaches maxAttempts.
 func (rc *receiver) tryAgain(path string, e *merkle.Entry, n int) {
 	tried := rc.attemptsAt(path, e)
 	tried.n += n

@@ -2,10 +2,15 @@ package replica
 
 import "resonate/internal/engine/peers/fetcher"
 
-// The receiver takes the peers' announcements, and takes each incoming version through its steps. It owns what is
-// applied together: groups, batches, moves and recursive deletions. It also repairs metadata that differ from the tree.
+// The receiver queues the versions that peers announce (receive.go), and takes each through its steps
+// (receive_advance.go). It owns everything that is applied as a whole:
 //
-// It may change the queues, the folder's files, the records and the tree.
+//   - groups, which this node forms to apply many files faster (receive_group.go);
+//   - batches, which the sender forms because their changes belong together (receive_batch.go);
+//   - moves and recursive deletions (receive_operations.go).
+//
+// It also repairs metadata that differ from the tree (receive_repair.go). It may change the queues, the folder's files,
+// the records and the tree.
 type receiver struct {
 	*ledger
 	publisher *publisher
@@ -16,11 +21,13 @@ type receiver struct {
 	mountView *mountView
 	backlog   *backlog
 
-	forming     *applyGroup          // of the versions that are ready in this turn, or nil
-	gathering   []*applyGroup        // of new directories; some may have been closed since the last turn
+	forming     *applyGroup          // the group for the versions that are ready in this turn, or nil
+	gathering   []*applyGroup        // the groups of new directories; some may be closed already
 	stagers     chan struct{}        // a token for each new directory that is being written
-	inBatches   map[batchID]*inBatch // on their way in
+	inBatches   map[batchID]*inBatch // the batches that are being received
 	openBatches map[*peer]*inBatch   // the batch that each peer is announcing
 
-	forScripts map[*fetcher.Want]func(temp string, err error) // the wants of no version: see fileHost.Fetch
+	// forScripts has a callback for each download that a script has requested, and that belongs to no incoming version:
+	// see fileHost.Fetch.
+	forScripts map[*fetcher.Want]func(temp string, err error)
 }

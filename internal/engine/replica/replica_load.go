@@ -16,7 +16,11 @@ import (
 	"resonate/pkg/fs/private"
 )
 
-// load opens the index and the intents, and restores the state from them.
+// This file loads the state that the last run has left: the index, and the intents of the changes that it did not
+// finish. Open calls it before the loop runs. replica_open.go describes the whole start.
+
+// load restores the replica's state. It reads the index, finds out how the last run ended, finishes that run's
+// interrupted changes from their intents, and checks whether the folder was restored from a backup.
 func (r *Replica) load() error {
 	if err := r.openIndex(); err != nil {
 		return err
@@ -24,12 +28,14 @@ func (r *Replica) load() error {
 	meta := r.index.Meta()
 	r.catalog.UseIndex(r.index, r.folder.State, meta.Boot == r.o.BootID)
 	for _, k := range meta.Members {
-		if !r.Members().Forgotten(members.ID(k.Node)) { // since it was written
+		// The member may have been forgotten since the index was written.
+		if !r.Members().Forgotten(members.ID(k.Node)) {
 			r.members[k.Node] = k.Seen
 		}
 		r.catalog.NoteStamps(k.Seen)
 	}
-	r.catalog.NoteStamps(nil) // the records may know higher ones of this node's own
+	// The records may contain higher stamps of this node than the members' vectors do.
+	r.catalog.NoteStamps(nil)
 	r.bases.SetKnownToPeers()
 	r.scanner.interrupted = !meta.Clean
 	r.unclean = lostversions.Unclean(meta, r.o.BootID)
@@ -45,10 +51,14 @@ func (r *Replica) load() error {
 		Lstat: r.root.Lstat, Recorded: r.catalog.CurrentDisk, Crash: r.lostVersions.Saved, Scanned: meta.Scanned,
 		Trusted: func() bool { return r.ctimesShowWrites() && !r.folder.Portable },
 	}
-	if meta.Crash != nil { // the last run may have issued no stamp, and new versions must not fall into their own gap
+	// A recovery from an earlier crash is still open. The last run may have issued no stamp, and new stamps must stay
+	// above the range of those that may be lost.
+	if meta.Crash != nil {
 		r.catalog.Stamps.Above(meta.Crash.Floor)
 	}
-	// Earlier releases stored all that they found after a crash as suspect, and it is judged again.
+	// After a power loss, the peers may have versions of this node that it has lost, so lostVersions begins a recovery.
+	// It also does so for an index of an earlier release that has suspect files. Those releases marked everything that
+	// they found after a crash as suspect, and it has to be judged again.
 	if (r.unclean || meta.Written == 0 && r.reread.Len(reread.FailedSync) > 0) && r.folder.Marker.Folder.Shared {
 		r.catalog.Stamps.Above(r.catalog.Stamps.Floor)
 		r.lostVersions.Crashed(meta, r.catalog.Stamps.Last())
@@ -65,7 +75,8 @@ func (r *Replica) load() error {
 	r.intents = intents
 	r.catalog.UseIntents(intents)
 	r.flusher, r.placer = r.newFlusher(), r.newPlacer()
-	if err := r.index.Commit(nil, r.meta(false)); err != nil { // from now on the run has not ended cleanly
+	// The index is marked as not clean before anything changes, so that the next start notices a crash.
+	if err := r.index.Commit(nil, r.meta(false)); err != nil {
 		return err
 	}
 	r.audit.Open(r.o.Version)
@@ -90,15 +101,16 @@ func (r *Replica) load() error {
 		r.notes.Load()
 	}
 	r.applier.findLeft()
-	if len(left) > 0 || len(r.links.Synced) > 0 { // readIndex knows neither what was recovered nor which names are one file
+	// readIndex could check neither the recovered paths nor the hard links, so all paths are checked again.
+	if len(left) > 0 || len(r.links.Synced) > 0 {
 		r.receiver.findMetadataDiffs(r.tree.Paths(), time.Now())
 	}
 	r.receiver.scheduleRepairs(time.Now())
 	return nil
 }
 
-// openIndex opens the index and loads the records. It repairs a damaged index: the scan and the peers supply what is
-// lost. If nothing of it can be read, it sets the index aside.
+// openIndex opens the index and loads the records. If the index is damaged beyond repair, it sets the file aside and
+// starts with an empty one. The scan and the peers then supply what was lost.
 func (r *Replica) openIndex() (err error) {
 	path := r.folder.IndexPath()
 	for range 2 {
@@ -121,10 +133,12 @@ func (r *Replica) openIndex() (err error) {
 	return err
 }
 
-// loadRecords loads all records, and repairs the index if needed.
+// loadRecords loads all records. If some are unreadable, it drops those from the index and loads the rest.
 func (r *Replica) loadRecords() error {
-	if r.index.Meta().Clean { // else the changes of the recovery would be reported like a user's
-		_ = r.watch() // it walks the folder meanwhile; after an error, Run tries again
+	// The watcher starts early, so that it walks the folder while the index is read. It must not if a recovery may
+	// follow, because it would report the recovery's changes like a user's.
+	if r.index.Meta().Clean {
+		_ = r.watch() // After an error, Run tries again.
 	}
 	err := r.readIndex()
 	if !errors.Is(err, index.ErrDamaged) {
@@ -141,13 +155,15 @@ func (r *Replica) loadRecords() error {
 	return r.readIndex()
 }
 
-// readIndex migrates the state, loads the records, and marks those that differ from their entries.
+// readIndex migrates state of older releases, and loads the records into the catalog. It marks the paths whose metadata
+// differ from their entries for repair (receive_repair.go).
 func (r *Replica) readIndex() error {
 	if err := r.folder.Migrate(r.index); err != nil {
 		return err
 	}
 	if r.folder.Marker.Folder.Shared {
-		r.metadata.Unindexed = time.Now().UnixNano() // until a record is found
+		// Unindexed stays set only if the index turns out to be empty, which means that it was lost.
+		r.metadata.Unindexed = time.Now().UnixNano()
 	}
 	return r.index.Load(func(path string, rec index.Record) error {
 		r.metadata.Unindexed = 0
@@ -160,7 +176,8 @@ func (r *Replica) readIndex() error {
 	})
 }
 
-// loadPuts finds the unanswered puts that are in the folder.
+// loadPuts finds the files that the last run wrote for a script, but ended before it could answer. It marks those whose
+// content is in the tree as unansweredPut. publish_putrecovery.go handles them.
 func (r *Replica) loadPuts() {
 	r.publisher.puts.notes = r.files.Unanswered(func(path, content string) {
 		if e := r.tree.Get(path); e.Live() && e.Version.Author == r.self && e.Content.String() == content {

@@ -68,6 +68,16 @@ import (
 	"resonate/pkg/fs/diskspace"
 )
 
+// This file builds a Replica. Open works in four phases:
+//
+//   1. It claims the folder, so that no other daemon uses it, and frees space if the disk is full.
+//   2. It creates the parts (assemble) and the features. A feature gets pointers to those that it uses, so the order of
+//      creation matters. One that needs a later feature reaches it through a Host or a closure.
+//   3. It probes what the file system supports.
+//   4. It loads the stored state, and finishes what a crash has interrupted (replica_load.go).
+//
+// Nothing is scanned or synced until Run.
+
 // Open claims the folder and loads its state. It refuses a folder that another daemon has claimed, that is inside
 // another synced one, that cannot be written, or whose marker is gone. The error then names the remedy.
 func Open(o Options) (*Replica, error) {
@@ -116,7 +126,9 @@ func Open(o Options) (*Replica, error) {
 		Host: conflictsHost{r}, Lock: r.lockForCommand, Log: r.log,
 	})
 	r.conflicts = r.resolver
-	r.closeToOpen = r.newExpected()
+	r.closeToOpen = closetoopen.New(closetoopen.Config{
+		Tree: r.tree, Loop: r.loop, Barriers: r.barriers, Host: closeToOpenHost{r.lazyFiles},
+	})
 	r.mountLocks = mountlock.New(mountlock.Config{
 		Self: r.self, ReadOnly: o.Partition == ReadOnly, Folder: p, Catalog: r.catalog, Loop: r.loop, Sessions: r.sessions,
 		Replication: r.replication, Barriers: r.barriers, PublishLocks: r.publishLocks, Events: r.events, Problems: r.problems,
@@ -171,7 +183,7 @@ func Open(o Options) (*Replica, error) {
 	return r, nil
 }
 
-// MakeRoomToStart frees the room on a full disk that Open would, and does nothing else.
+// MakeRoomToStart prunes the history of a folder on a full disk, as Open would, without opening the replica.
 func MakeRoomToStart(ctx context.Context, o Options) error {
 	p, err := folder.Visit(o.folder())
 	if err != nil {
@@ -186,7 +198,7 @@ func MakeRoomToStart(ctx context.Context, o Options) error {
 	return err
 }
 
-// assemble makes the parts from the bottom up, and connects them.
+// assemble creates the parts of a replica from the bottom up, and gives each its pointers to the lower ones.
 func assemble(ld *ledger) *Replica {
 	bl := &backlog{ledger: ld, bundlesIn: make(map[*incoming]bool)}
 	bl.withheld = withheldFiles{bl: bl, due: make(map[*incoming]bool)}
@@ -221,7 +233,7 @@ func assemble(ld *ledger) *Replica {
 	}
 }
 
-// initState makes the catalog, and the features that need no peers.
+// initState creates the catalog, and the features that do not depend on the sessions.
 func (r *Replica) initState() {
 	if r.events = events.New(r.loop); r.endsSoon() {
 		r.events.Defer()
@@ -267,7 +279,8 @@ func (r *Replica) initState() {
 	r.unstorable = unstorable.New(r.folder, r.catalog, r.temps, r.isOffDisk)
 }
 
-// initSessions makes the manager of sessions and the block server.
+// initSessions creates the session manager and the features that are built on it, such as barriers, moves and the block
+// server.
 func (r *Replica) initSessions() {
 	o, notes, due := r.o, new(reconcile.MoveNotes), new(reconcile.MoveNotes)
 	r.sessions = session.New(session.Options{
@@ -294,6 +307,7 @@ func (r *Replica) initSessions() {
 	})
 }
 
+// initFetcher creates the table of downloads, and the list of partial downloads that it can resume.
 func (r *Replica) initFetcher() {
 	r.backlog.parts = transfer.NewParts(r.root, r.temps.RemoveOrRetry)
 	r.backlog.fetcher = fetcher.New(fetcher.Config{
@@ -302,12 +316,11 @@ func (r *Replica) initFetcher() {
 	})
 }
 
-func (r *Replica) newExpected() *closetoopen.Table {
-	return closetoopen.New(closetoopen.Config{Tree: r.tree, Loop: r.loop, Barriers: r.barriers, Host: closeToOpenHost{r.lazyFiles}})
-}
-
+// openCache loads the list of lost contents, and sets up what a lazy node needs: pins, read-ahead and the cache of
+// downloaded files. They exist on every node.
 func (r *Replica) openCache() (err error) {
-	if !r.o.Lazy { // else the history would list its versions for a cache that is never trimmed
+	// Only a lazy node trims its cache. With a size, the history would list its versions for the cache forever.
+	if !r.o.Lazy {
 		r.o.CacheSize = 0
 	}
 	if r.search.lost, err = replication.LoadLost(r.folder.State); err != nil {

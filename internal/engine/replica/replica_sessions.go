@@ -25,7 +25,9 @@ import (
 	"resonate/watcher"
 )
 
-// This file connects package session to the replica.
+// Package session runs the protocol with each peer: the handshake, announcements, acknowledgements and the comparison
+// of trees. This file has the replica's API for sessions, and the callbacks through which that package hands over
+// messages and asks about pending work. The interfaces session.Host and session.Work say when each callback is called.
 
 // A Link is an open session with another node: one control stream, and as many block streams as either side opens for
 // its own fetching. *sshconn.Session is one; tests use pipes.
@@ -61,7 +63,7 @@ func (r *Replica) AwaitAlone(ctx context.Context) error {
 	return r.loop.Await(ctx, func() bool { return len(r.peers)+len(r.sessions.Guests()) == 0 })
 }
 
-// A sessionHost is a replica as package session needs it.
+// A sessionHost implements session.Host and session.Work for a replica.
 type sessionHost struct{ r *Replica }
 
 func (h sessionHost) Changing() bool          { return h.r.backlog.busy(changing) }
@@ -86,10 +88,12 @@ func (h sessionHost) DropSeen(horizon merkle.Vector) {
 	h.r.notes.DropSeen(horizon)
 }
 
+// MarkerWritten reports or clears the problem of a marker that cannot be written.
 func (h sessionHost) MarkerWritten(err error) {
 	if err == nil {
 		h.r.problems.Clear(markerOwner, folder.MarkerPath)
-		if h.r.rules.SetGitDefault(h.r.folder.Marker.Folder.ID.HasGitDefault(), h.r.forRules) { // the ID may be a peer's
+		// The folder may have taken over a peer's ID, and the ID decides whether .gitignore files count by default.
+		if h.r.rules.SetGitDefault(h.r.folder.Marker.Folder.ID.HasGitDefault(), h.r.forRules) {
 			h.r.rules.SaveKept()
 			h.r.scanner.rulesChanged("")
 		}
@@ -98,16 +102,19 @@ func (h sessionHost) MarkerWritten(err error) {
 	h.r.problems.Report(markerOwner, folder.MarkerPath, "cannot be written: "+err.Error(), remedyFor(err))
 }
 
+// supplies reports whether this node can send the content of e, the version of path.
 func (h sessionHost) supplies(path string, e *merkle.Entry) bool {
 	lack := h.r.replication.Lack(path, e)
-	return lack == syncproto.LackNone || lack == syncproto.LackName // the store of unstorable files has the content
+	// If only the name cannot be stored on this disk, the content is kept with the unstorable files.
+	return lack == syncproto.LackNone || lack == syncproto.LackName
 }
 
 func (h sessionHost) Paused() error { return h.r.pause.Refusal() }
 
 func (h sessionHost) MemberArrival() members.JoinPoint { return h.r.MemberArrival() }
 
-// CheckRoom also covers the nodes that no member has admitted: clones, and the user's other daemons on this machine.
+// CheckRoom refuses p if it would exceed the limit of MaxWriters. Admitting a member checks that too, but some nodes
+// connect without being admitted: clones, and the user's other daemons on this machine.
 func (h sessionHost) CheckRoom(p *peer) error {
 	if p.Guest || p.IsStore || h.r.o.guest || !h.r.withdrawer.hears(p) {
 		return nil
@@ -115,9 +122,12 @@ func (h sessionHost) CheckRoom(p *peer) error {
 	return h.r.CheckRoom(members.ID(p.ID), MaxWriters)
 }
 
+// Joining is called before a session begins. If this node is new and p has an established folder, it begins to join
+// that folder (package joining).
 func (h sessionHost) Joining(p *peer, hello *syncproto.Hello) error {
 	r, established := h.r, hello.Shared && len(hello.Members) > 1
-	// A node that has only been given keys is new, too. But it may have invited p, so p must have synced before.
+	// A node that was only paired by an exchange of keys is new too. But it may be the one that invited p, so it joins
+	// only if p has synced before.
 	self, _ := r.Members().Member(members.ID(r.self))
 	paired := established && len(hello.Members[0].Seen) > 0 && r.o.sendsFiles() && len(r.members) == 0 && self.Since.IsZero()
 	if established && r.o.JoinsOnContact && !p.Guest && r.withdrawer.hears(p) && (paired || r.IsNewcomer()) {
@@ -142,13 +152,14 @@ func (h sessionHost) membersChanged() {
 	}
 }
 
-// noteRole has a disposable node date the files that arrive. An ephemeral one keeps the dates, because the web servers
-// of a fleet must agree on them.
+// noteRole decides whether arriving files get the present time as their mtime. They do on a disposable node, unless it
+// is ephemeral: the web servers of a fleet must agree on the dates.
 func (h sessionHost) noteRole() {
 	self, _ := h.r.Members().Member(members.ID(h.r.self))
 	h.r.folder.DatesArrivals.Store(self.Disposable && self.Ephemeral == 0)
 }
 
+// Joined tells the features of the new session, and retries the work that may have waited for a peer.
 func (h sessionHost) Joined(p, old *peer, hello *syncproto.Hello) {
 	r := h.r
 	r.newcomer.Connected(p.ID)
@@ -164,6 +175,8 @@ func (h sessionHost) Joined(p, old *peer, hello *syncproto.Hello) {
 	r.planner.inquiries.Joined(p.ID, r.receiver.querySender(p, hello))
 }
 
+// Disconnected drops the batches that only p has announced, and the acknowledgements owed to p. It resumes all incoming
+// versions, so that those without another source are dropped or reported.
 func (h sessionHost) Disconnected(p *peer) {
 	r := h.r
 	r.planner.inquiries.Parted(p.ID)
@@ -190,6 +203,7 @@ func (h sessionHost) Closed(p *peer) {
 	h.r.backlog.fetcher.EndPrefetchFrom(p)
 }
 
+// Handle passes a message to the part or feature that it is for.
 func (h sessionHost) Handle(p *peer, m syncproto.Message) error {
 	r := h.r
 	switch m := m.(type) {
@@ -223,6 +237,7 @@ func (h sessionHost) Handle(p *peer, m syncproto.Message) error {
 	return nil
 }
 
+// ServeStream serves a stream that p has opened. Its first bytes show whether it asks for the history or for blocks.
 func (h sessionHost) ServeStream(ctx context.Context, p *peer, stream io.ReadWriter) error {
 	in := bufio.NewReaderSize(stream, 16) // longer reads bypass the buffer
 	both := struct {
@@ -244,11 +259,14 @@ func (h sessionHost) Reading() bool {
 	return r.o.Mode != Receive && r.scanner.filesUnread()+r.paths.count(changedHere) > 0 && r.backlog.busy(reconcile.Hashing|reconcile.Publishing)
 }
 
+// Unpublished counts the files and bytes that are being read or wait to be published, for the peers' progress display.
+// Held changes are not counted.
 func (h sessionHost) Unpublished() (c progress.Count) {
 	r := h.r
 	for path, h := range r.paths.hashings() {
 		c = c.Plus(progress.OfFound(h.info, r.tree.Get(path)))
-		known := h.dir != nil && !h.dir.begun && r.tree.Get(path) != nil // else the lookups would find nothing
+		// The synced entries are looked up only if the directory is in the tree. Otherwise there are none.
+		known := h.dir != nil && !h.dir.begun && r.tree.Get(path) != nil
 		for _, f := range h.unread() {
 			var synced *merkle.Entry
 			if known {
@@ -265,7 +283,9 @@ func (h sessionHost) Unpublished() (c progress.Count) {
 	return c
 }
 
-// BurstPause returns, after many changes, a longer pause than events gather for in a rush, unless a caller waits.
+// BurstPause returns how long to delay the root after a number of changes. During a rush the watcher reports events
+// once per RushPause, so a somewhat longer delay shows whether more changes follow. There is no delay after a few
+// changes, or if a caller waits or the run is about to end.
 func (h sessionHost) BurstPause(changes int) time.Duration {
 	const many = 16
 	if changes > many && h.r.waiters == 0 && !h.r.endsSoon() {
@@ -274,6 +294,8 @@ func (h sessionHost) BurstPause(changes int) time.Duration {
 	return 0
 }
 
+// Withholds reports whether a version must not be announced yet, because of an unanswered put, a lock of the mount, or
+// a join in progress. It is unrelated to the withheld contents of backlog_withheld.go.
 func (h sessionHost) Withholds(path string, e *merkle.Entry) bool {
 	s := h.r.at(path)
 	return s.is(unansweredPut) && (e == nil || s.isPut(e)) || h.r.mountLocks.Withholds(path) || h.r.newcomer.Withholds(path)
@@ -287,8 +309,9 @@ func (h sessionHost) Hides(path string) bool {
 
 func (h sessionHost) Comparing(p *peer) map[string]bool { return h.r.newcomer.Comparing(p.ID) }
 
-// Receiving is also true while entries are hidden. A send-only peer gets no announcements, and finds them by comparing
-// again when this node has caught up.
+// Receiving reports whether a version or a move from p is not applied yet. It is also true while this node hides
+// entries from comparisons. A send-only peer gets no announcements, so it finds those entries only by comparing again
+// when this node has caught up.
 func (h sessionHost) Receiving(p *peer) bool {
 	return h.r.withdrawer.hides() || h.r.notes.Receiving(p) || h.r.paths.anyIncoming(func(in *incoming) bool { return slices.Contains(in.from, p) })
 }
@@ -305,12 +328,15 @@ func (h sessionHost) Compared(p *peer, found syncproto.Found) {
 	h.r.newcomer.Compared(joining.Peer{ID: p.ID, Seen: p.Seen}, found, !p.SkippedMoves())
 }
 
+// RootsEqual is called when a peer has the same tree. It tells the features that wait for that, and frees what was kept
+// for incoming versions if none is left.
 func (h sessionHost) RootsEqual() {
 	for id, p := range h.r.peers {
 		if p.Root == h.r.tree.Root().State && h.r.sessions.Compares(p) {
 			h.r.newcomer.Equal(joining.Peer{ID: id, Seen: p.Seen})
 		}
-		if p.Root == h.r.tree.Root().State && !h.r.sessions.IsStore(id) { // a store shows the heads of several machines
+		// A store combines the snapshots of several machines, so its root says nothing about any one of them.
+		if p.Root == h.r.tree.Root().State && !h.r.sessions.IsStore(id) {
 			h.r.git.NoteEqual(id)
 			h.r.checkpoints.NoteEqual(id)
 		}
@@ -324,6 +350,8 @@ func (h sessionHost) RootsEqual() {
 	}
 }
 
+// CaughtUp is called when this node has everything that some peer has. It retries the deletions of directories that
+// have waited for that, and advances the recovery from a power loss.
 func (h sessionHost) CaughtUp() {
 	r := h.r
 	r.applier.retryDeletes(r.applier.keepsOwnIn)
@@ -348,8 +376,9 @@ func (h sessionHost) Unannounced(p *peer) iter.Seq[syncproto.Notice] {
 	}
 }
 
-// DatabaseDigest implements session.Work. There is none while versions are being applied: those in the tree may not
-// fit each other.
+// DatabaseDigest returns the digest of the versions of the database to which path belongs (unitorder.Digest), or zero
+// if it is no part of a database with a journal. It also returns zero while versions of that database are arriving,
+// because those in the tree may not fit each other.
 func (h sessionHost) DatabaseDigest(path string, e *merkle.Entry) merkle.Hash {
 	u, role := appfiles.Of(path, func(database string) bool { return database != path || appfiles.IsDatabaseSize(e.Size) })
 	if u.Kind != appfiles.SQLite || role == appfiles.Other {

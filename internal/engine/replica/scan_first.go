@@ -6,13 +6,19 @@ import (
 	"resonate/internal/reconcile"
 )
 
-// noteEarly makes a change early if the review has to see it.
+// Changes that were made while the daemon was stopped are reviewed together, because only together do they reveal a
+// restored backup or a mass deletion. Such a change is called early. This file marks the early changes, and tells the
+// review (package firstscan) which files it must still wait for.
+
+// noteEarly marks c as early if the review is still open and has to include it. That is so if c deletes, overwrites or
+// overrides something synced, and either was made before the start, or is in a repository or database that may be held.
 func (sc *scanner) noteEarly(c *change) {
 	if !sc.review.Open() || c.cause != reconcile.Edited {
 		return
 	}
 	replaces := c.attrs == nil || sc.isDestructive(c) || !sc.tree.Get(c.path).Live() && firstscan.Overrides(c.path)
-	// An event of a directory reveals its missing files, and a peer's version a changed one, before the scan does.
+	// A change from before the start is not always found by the scan. An event of its directory can reveal a missing
+	// file first, and a peer's version a changed one.
 	beforeStart := c.trigger == changecheck.ByScan || c.attrs != nil && sc.predatesStart(c.disk.CTime) ||
 		!sc.catalog.Scanned() && (c.attrs == nil || sc.unclean)
 	if c.early = c.early || replaces && (beforeStart || sc.review.MayHoldUnit(c.path)); c.early {
@@ -20,11 +26,14 @@ func (sc *scanner) noteEarly(c *change) {
 	}
 }
 
+// predatesStart reports whether ctime, in nanoseconds since 1970, is before the start of this replica.
 func (sc *scanner) predatesStart(ctime int64) bool { return ctime < sc.started.UnixNano() }
 
-// firstScanListed is called when the first scan has listed the whole folder.
+// firstScanListed is called when the first scan has listed the whole folder. It scans the paths that the last run held
+// and that this run has not found again, and makes the review wait for the files that are being read.
 func (sc *scanner) firstScanListed() {
-	for _, path := range sc.paths.sorted(onHoldBefore) { // the scan skips a path that is as recorded, or is unknown and gone
+	// The walk skips a path that matches its record, or that has neither a record nor a file.
+	for _, path := range sc.paths.sorted(onHoldBefore) {
 		if !sc.at(path).is(beingRead) {
 			sc.scanPath(path, changecheck.ByScan)
 		}

@@ -15,28 +15,44 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
+// Events do not reveal every change: the daemon may have been stopped, the kernel may drop events, and some writes
+// raise none. A scan finds the rest. It walks a directory tree, and compares the stat of each path with its record.
+//
+// The walk runs in its own goroutine, and posts batches of listings to the loop, which compares them. A listing may be
+// out of date by then. So a difference is only a hint: the loop examines that path again (scan_path.go), and never
+// publishes a deletion because of a listing alone. Only one scan runs at a time, and further requests are queued.
+//
+// The first scan has to recognize the renames that were made while the daemon was stopped. A file looks new unless its
+// old name is already known to be missing. So the first scan has three passes:
+//
+//   1. It lists the recorded directories, and handles only the missing paths.
+//   2. It examines the paths in them that differ from their records.
+//   3. It lists the new directories.
+
 // scanBatch is how many entries a scan hands to the loop at a time.
 const scanBatch = 1024
 
-// DefaultScanInterval is how often the whole folder is scanned without cause. Writes through a memory map, through
-// another hard link, or below a mount raise no event.
+// DefaultScanInterval is the default time between periodic scans of the whole folder. They are needed because writes
+// through a memory map, through another hard link, or below a mount point raise no event.
 const DefaultScanInterval = 10 * time.Minute
 
 // scanRest is the pause between scans of directories that raise no events, as a multiple of the last scan's duration.
 // On a large folder or a slow network file system, a scan every few seconds would never end.
 const scanRest = 20
 
+// restFromScans returns the minimum pause before the next scan of the directories that raise no events.
 func (sc *scanner) restFromScans() time.Duration { return scanRest * time.Duration(sc.scanTook.Load()) }
 
-// A name that was written to and removed before any stat may have been a hard link. Only a scan of the whole folder
-// finds the file that it has changed. Temporary files look the same, so these scans take at most one part in
-// linkScanRest of the time.
+// A name that is written to and removed before this node can stat it may have been a hard link to a synced file. Only a
+// scan of the whole folder finds that file, so one starts after linkScanDelay. Temporary files raise the same events
+// all the time, so the pause before such a scan is at least linkScanRest times the duration of the last full scan.
 const (
 	linkScanDelay = 250 * time.Millisecond
 	linkScanRest  = 200
 )
 
-// rescanWhenDue starts a scan of the whole folder for the changes that raise no event.
+// rescanWhenDue starts a scan of the whole folder if the scan interval has passed, or if a vanished name may have been
+// a hard link (see linkScanDelay).
 func (sc *scanner) rescanWhenDue(now time.Time) {
 	if !sc.catalog.Scanned() || sc.scans > 0 || sc.events.Deferred() {
 		return
@@ -54,15 +70,15 @@ func (sc *scanner) rescanWhenDue(now time.Time) {
 	}
 }
 
-// A listing is one directory as a scan has seen it.
+// A listing has the entries of one directory, with their stats, as they were when a scan read them.
 type listing struct {
 	dir       string
 	entries   []safefs.Stat
 	unwatched bool // events of its files may be missing
 }
 
-// startScan compares everything below dir with the records. It uses stat and reads no content. Scans run one at a time,
-// and the first covers the whole folder.
+// startScan starts a scan of everything below dir, or queues it if another scan is running. first is true only for the
+// first scan of a run, which covers the whole folder.
 func (sc *scanner) startScan(dir string, first bool) {
 	if sc.scans > 0 {
 		sc.rescan[dir] = true
@@ -92,11 +108,13 @@ func (sc *scanner) scanUnreported(dir string) {
 // inFirstScan reports whether the first scan has begun, and has not ended.
 func (sc *scanner) inFirstScan() bool { return sc.scans > 0 && !sc.catalog.Scanned() }
 
-// run walks a directory, and posts its listings and its end to the loop.
+// run walks dir, and posts the listings and the end of the scan to the loop. It runs in the scan's goroutine.
 func (s *scan) run(dir string, first bool, begun time.Time) {
 	sc := s.sc
 	if first {
-		select { // once all is watched, no change after the scan is missed
+		// The walk waits until all directories are watched. A change between the listing of a directory and the start
+		// of its watch would otherwise be missed.
+		select {
 		case <-sc.watcher.Ready():
 		case <-sc.ctx.Done():
 			return
@@ -115,6 +133,8 @@ func (s *scan) run(dir string, first bool, begun time.Time) {
 	})
 }
 
+// scanEnded runs on the loop after all listings of a scan have been compared. It does the work that has waited for the
+// scan, and starts the next queued one.
 func (sc *scanner) scanEnded(dir string, first bool, begun time.Time) {
 	sc.scans--
 	sc.scansEnded++
@@ -137,7 +157,8 @@ func (sc *scanner) scanEnded(dir string, first bool, begun time.Time) {
 	if first {
 		sc.expandAll(func(d *goneDir) bool { return d.newName == "" })
 		sc.firstScanListed()
-		sc.onFirstScanListed() // its rules depend on whether the first scan has found a change
+		// This must precede SetScanned, because the triage treats the changes of the first scan differently.
+		sc.onFirstScanListed()
 		if sc.unclean || sc.judgesBackup() || sc.review.Open() || sc.paths.count(beingRead) > 0 {
 			sc.retryAll() // incoming versions have waited for this scan
 		}
@@ -164,14 +185,16 @@ type scan struct {
 	sc      *scanner
 	batch   []listing
 	entries int
-	latest  int64         // the greatest ctime so far
-	queued  chan struct{} // has a token while a batch waits for the loop
+	latest  int64 // the greatest ctime so far
+	// queued holds a token while a batch waits for the loop, which keeps the walk from running far ahead.
+	queued chan struct{}
 
-	// The first scan finds all that is missing before it examines anything else. Otherwise what was moved to a
-	// directory that is listed earlier would look new.
-	known     map[string]bool // the recorded directories; nil: nothing is postponed
-	newDirs   []string        // to be listed later
-	differing []statResult    // to be examined later; the loop adds to it
+	// known has the recorded directories during pass 1 of the first scan, and is nil otherwise.
+	known map[string]bool
+	// newDirs has the directories for pass 3.
+	newDirs []string
+	// differing has the paths for pass 2. Only the loop accesses it while batches are pending.
+	differing []statResult
 }
 
 // recordedDirs returns the paths that are recorded as directories.
@@ -183,7 +206,7 @@ func (sc *scanner) recordedDirs() map[string]bool {
 	return dirs
 }
 
-// postponed examines the paths that differ from their records, and then scans the new directories.
+// postponed runs passes 2 and 3 of the first scan. Pass 2 runs on the loop, in batches, so that other work can go on.
 func (s *scan) postponed() {
 	sc := s.sc
 	for more := true; more; {
@@ -208,7 +231,8 @@ func (s *scan) postponed() {
 	s.send()
 }
 
-// dir lists one directory, and then those in it.
+// dir lists a directory, adds the listing to the batch, and then descends into its subdirectories. It skips ignored
+// directories, and reports mount points to the loop.
 func (s *scan) dir(dir string) {
 	if s.sc.ctx.Err() != nil || (dir != "" && s.sc.rules.Ignored(dir, true)) {
 		return
@@ -239,7 +263,8 @@ func (s *scan) dir(dir string) {
 	s.batch = append(s.batch, l)
 	s.entries += len(l.entries)
 	if len(dirs) == len(l.entries) {
-		s.entries += scanBatch / 16 // many files may be missing, each of which is looked at
+		// A directory without files counts extra, because it may have lost many, and the loop examines each of those.
+		s.entries += scanBatch / 16
 	}
 	if s.entries >= scanBatch {
 		s.send()
@@ -259,19 +284,22 @@ func (s *scan) statDir(dir string) ([]safefs.Stat, error) {
 	return s.sc.root.StatDir(dir)
 }
 
+// failed reports to the loop that path could not be read. A path that has vanished since it was listed is no failure.
 func (s *scan) failed(path string, err error) {
 	if folder.Absent(err) {
 		return
 	}
 	s.sc.loop.Post(func() {
-		if s.sc.unknown(path) { // its listing does not come
+		// The walk cannot list this path, so it is scanned by itself.
+		if s.sc.unknown(path) {
 			s.sc.scanPath(path, changecheck.ByScan)
 		}
 		s.sc.reportUnreadable(path, err.Error())
 	})
 }
 
-// send hands a batch to the loop once that has taken the previous one, so other work waits for one batch at most.
+// send posts the current batch to the loop. It first waits until the loop has taken the previous one, so other work on
+// the loop never waits for more than one batch.
 func (s *scan) send() {
 	batch := s.batch
 	s.batch, s.entries = nil, 0
@@ -304,8 +332,10 @@ func (sc *scanner) compareAll(batch []listing) {
 	}
 }
 
-// compare compares a listing with the records. It scans what is missing, and passes what differs to examine.
+// compare compares a listing with the records. It scans the paths that are missing from the listing, and calls examine
+// for each listed path that is new or differs from its record.
 func (sc *scanner) compare(l listing, examine func(statResult)) {
+	// The directory may be the new name of one that has vanished, so its records may still be under the old name.
 	if d := renames.Innermost(sc.goneDirs.byNewName, l.dir); d != nil {
 		sc.postponeListing(d, l, examine)
 		return
@@ -313,7 +343,8 @@ func (sc *scanner) compare(l listing, examine func(statResult)) {
 	if sc.unreadable(l.dir) {
 		sc.problem(l.dir, "", "")
 	}
-	sc.worked += len(l.entries) // which leave garbage
+	// worked estimates the garbage that the scan leaves, to decide when to free memory.
+	sc.worked += len(l.entries)
 	seen := make(map[string]bool, len(l.entries))
 	for _, e := range l.entries {
 		seen[e.Name] = true
@@ -326,14 +357,17 @@ func (sc *scanner) compare(l listing, examine func(statResult)) {
 	}
 	defer sc.useScanEvidence(l.unwatched)()
 	listed := sc.completeEvidence(changecheck.Evidence{Unwatched: l.unwatched || !sc.catalog.Scanned()})
-	for _, path := range sc.notListed(l, seen) { // first: a missing file may turn up under another name
+	// Missing paths come first, so that a renamed file is recognized when its new name is examined.
+	for _, path := range sc.notListed(l, seen) {
 		sc.worked++ // tombstones leave garbage too
 		sc.scanPath(path, changecheck.ByScan)
 	}
 	for _, e := range l.entries {
 		path := merkle.Join(l.dir, e.Name)
 		if sc.interrupted && !sc.catalog.Scanned() && e.Info.Kind != safefs.Dir && sc.hasLive(path) {
-			sc.foundMissingBelow(path, changecheck.ByScan) // the last run had recorded the file, and not yet the end of the directory
+			// A file has replaced a directory. The last run may have ended after it recorded the file, but before it
+			// deleted the directory's entries.
+			sc.foundMissingBelow(path, changecheck.ByScan)
 		}
 		switch rec := sc.catalog.Record(path); {
 		case folder.IsOurs(path):
@@ -343,19 +377,21 @@ func (sc *scanner) compare(l listing, examine func(statResult)) {
 			sc.foundIgnored(path, e.Info, changecheck.ByScan)
 		case rec == nil || rec.Ignored || rec.Behind || changecheck.Compare(rec.Disk(), e.Info, listed) != changecheck.Same:
 			examine(statResult{path, e.Info})
-		case rec.CTime == 0: // an earlier release has recorded it
+		// The record is from an earlier release, which stored no ctime.
+		case rec.CTime == 0:
 			rec.CTime = e.Info.CTime
 		}
 	}
 }
 
-// useScanEvidence treats what is examined as listed by a scan, until end is called.
+// useScanEvidence tells the check for changes that the paths examined from now on were found by a scan, and whether
+// their events may be missing. The caller must call end to undo that.
 func (sc *scanner) useScanEvidence(unwatched bool) (end func()) {
 	return sc.evidence.UseScan(unwatched || !sc.catalog.Scanned() || sc.events.Deferred())
 }
 
-// examineListed looks again at a path that differs from its record, because its listing may be stale. A new file needs
-// no second stat: it is opened in any case.
+// examineListed examines a listed path that differs from its record. It takes a new stat, because the listing may be
+// out of date. A new file needs none, because it is opened in any case.
 func (sc *scanner) examineListed(s statResult) {
 	switch {
 	case s.info.Kind == safefs.File && sc.catalog.Record(s.path) == nil:
@@ -365,13 +401,15 @@ func (sc *scanner) examineListed(s statResult) {
 	}
 }
 
-// defersScan reports whether a new directory is scanned with its own listing, so that it is published with its
-// contents. It is not while an inode is missing: the directory may have been renamed.
+// defersScan reports whether dir is a new directory that is examined only when its own listing arrives, so that it can
+// be published together with its contents. That is not done while a recorded directory may have moved, because dir may
+// be its new name.
 func (sc *scanner) defersScan(dir string) bool {
 	return !sc.renames.MayHaveMovedDir() && sc.unknown(dir)
 }
 
-// notListed returns the known paths of a directory that are not in its listing.
+// notListed returns the paths in the tree's directory l.dir whose names are not in seen, sorted. They include
+// tombstones.
 func (sc *scanner) notListed(l listing, seen map[string]bool) (missing []string) {
 	for name := range sc.tree.Names(l.dir) {
 		if !seen[name] {
