@@ -21,8 +21,8 @@ import (
 //      resumed, by a timer or by the event that it waits for.
 //   4. It is acknowledged to the peers that announced it, and leaves the queue (receive.go).
 //
-// The queues are only in memory. That is safe because an unapplied version is not in this node's tree, so a later
-// comparison with a peer's tree finds it again.
+// The queues are only in memory. That is safe because a peer's version enters this node's tree only when it is applied.
+// Until then, a later comparison with the peer's tree finds it again.
 //
 // Versions of different paths are independent, except that deletions and links wait for earlier new files
 // (backlog_deletions.go), and the files of a repository or database keep an order (backlog_unit.go). backlog_sources.go

@@ -96,8 +96,9 @@ func (bl *backlog) detach(in *incoming) *inBundle {
 	return b
 }
 
-// openBundle detaches the bundle of in, if it has one, and queues its files as separate versions. If the directory was
-// renamed meanwhile, the files are dropped instead. An applyGroup that contains the directory is dissolved later.
+// openBundle detaches the bundle of the version, if it has one, and queues its files as separate versions. If the
+// directory was renamed meanwhile, the files are dropped instead. An applyGroup that contains the directory is
+// dissolved later.
 func (bl *backlog) openBundle(in *incoming) {
 	if in.bundle == nil {
 		return

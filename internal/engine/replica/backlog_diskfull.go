@@ -14,15 +14,15 @@ import (
 
 const roomRemedy = "free some space, or keep fewer directories with resonate select; syncing then continues"
 
-// fullAgain is how long no version must have failed for lack of space before a full disk is logged again. Retries are
-// more frequent than this, so a disk that stays full is logged once.
-const fullAgain = 5 * time.Minute
+// fullDiskLogPause is how long no version must have failed for lack of space before a full disk is logged again.
+// Retries are more frequent than this, so a disk that stays full is logged once.
+const fullDiskLogPause = 5 * time.Minute
 
 // reportNoRoom records that the incoming version of path does not fit, and asks the history to free space.
 func (bl *backlog) reportNoRoom(path string, full *diskspace.FullError, now time.Time) {
 	bl.pruner.Failed(full.Wanted, full)
 	cause := "the peer's version cannot be applied: " + full.Error()
-	if now.Sub(bl.lastFull) > fullAgain {
+	if now.Sub(bl.lastFull) > fullDiskLogPause {
 		bl.log.Warn("the disk is full: files that do not fit are not downloaded", "path", path, "remedy", roomRemedy)
 	}
 	bl.lastFull = now

@@ -62,7 +62,7 @@ func TestNothingIsDownloadedAgainOverAQuota(t *testing.T) {
 }
 
 // In a pool, the disk of the temporary directory is full, and that of the path is not.
-func TestDownloadGoesBesideItsPath(t *testing.T) {
+func TestDownloadIsWrittenBesideItsPathIfTheTempDiskIsFull(t *testing.T) {
 	t.Parallel()
 	for _, size := range []int{10, 1 << 20} {
 		a, b := startNode(t, "a", tree{"films/old": "1"}), startNode(t, "b", nil)
@@ -81,7 +81,7 @@ func TestDownloadGoesBesideItsPath(t *testing.T) {
 	}
 }
 
-func TestHistoryOnADiskWithShortNames(t *testing.T) {
+func TestHistoryShortensNamesThatTheDiskRefuses(t *testing.T) {
 	t.Parallel()
 	name := strings.Repeat("n", 140)
 	a, b := startNode(t, "a", tree{name: "first"}), startNode(t, "b", nil)

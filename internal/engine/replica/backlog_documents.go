@@ -10,11 +10,11 @@ import (
 // A machine that is cut off from the voters may change a file without its lock, while a user here holds that lock and
 // has the file open. This file makes sure that the lock holder's version keeps the name when such a change arrives.
 
-// keepDocument is called before in is queued. If in was made without a lock, and would replace or delete a file that a
-// user or program has locked here, keepDocument publishes the local file again under that lock. The new version wins
-// the conflict: the peer's deletion is undone, or its edit becomes a conflict copy.
+// keepDocument is called before the peer's version is queued. If the peer's version was made without a lock, and would
+// replace or delete a file that a user or program has locked here, keepDocument publishes the local file again under
+// that lock. The new version wins the conflict: the peer's deletion is undone, or its edit becomes a conflict copy.
 func (bl *backlog) keepDocument(in *incoming) {
-	bl.noteKept(in)
+	bl.noteUndoneRemoval(in)
 	theirs := in.theirs
 	if in.own || theirs.Version.Token != (merkle.Token{}) || theirs.Version.Author == bl.self || bl.o.Mode != Both {
 		return
@@ -47,9 +47,9 @@ func (bl *backlog) ownToken(path string) (_ merkle.Token, held bool) {
 	return merkle.Token(l.Token), l.Free || bl.locks != nil && bl.locks.Check(onePath(path), l.Token)
 }
 
-// noteKept handles the opposite case of keepDocument: this node has deleted or renamed a file that a peer's user has
-// locked. If in is that user's version and brings the file back, noteKept tells unlockedMoves.
-func (bl *backlog) noteKept(in *incoming) {
+// noteUndoneRemoval handles the opposite case of keepDocument: this node has deleted or renamed a file that a peer's
+// user has locked. If the incoming version is that user's and brings the file back, unlockedMoves is notified.
+func (bl *backlog) noteUndoneRemoval(in *incoming) {
 	v := in.theirs.Version
 	if v.Locked == 0 || v.Author == bl.self || bl.locks == nil {
 		return

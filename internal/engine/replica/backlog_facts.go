@@ -22,8 +22,8 @@ func (bl *backlog) facts(path string, p *pathState, now time.Time) reconcile.Fac
 	return f
 }
 
-// allWereAsked reports whether every member that may have the content of in has been asked for it, so that in may be
-// given up. h is the held change at the path, or nil.
+// allWereAsked reports whether every member that may have the content of the version has been asked for it, so that the
+// version may be given up. h is the held change at the path, or nil.
 //
 // An absent member may have the content if it is known to have seen the version. That knowledge lags behind, so every
 // absent member counts if no peer is connected, or if a user is reverting h. The answer is always false if h may come
@@ -99,7 +99,7 @@ func (bl *backlog) incomingFacts(p *pathState, in *incoming, now time.Time) reco
 		}
 	}
 	if in.order != nil {
-		unitVersion{bl, in}.amend(&t)
+		unitVersion{bl, in}.amendFacts(&t)
 	}
 	t.Follows = bl.deletionOrder.awaited(in)
 	t.Orphaned = t.Orphaned || in.abandoned && !slices.ContainsFunc(in.announcers(), bl.isConnected)

@@ -31,8 +31,8 @@ func (bl *backlog) prioritizeAt(path string) {
 	}
 }
 
-// prioritize marks the download of in as urgent. It reports whether that has ended a wait for a nearer peer or for an
-// upload, in which case the caller must resume the path.
+// prioritize marks the download of the version as urgent. It reports whether that has ended a wait for a nearer peer or
+// for an upload, in which case the caller must resume the path.
 func (in *incoming) prioritize() bool {
 	waits := (in.want.AwaitsRelay() || in.uploader != nil) && !in.want.Urgent()
 	in.want.Prioritize()

@@ -41,8 +41,8 @@ type incoming struct {
 
 	// own is true if theirs is this node's synced version, which the disk lacks or does not match.
 	own bool
-	// If forgottenBy is not nil, theirs is this node's synced version, and is to be deleted. That peer deleted it so long
-	// ago that it has no tombstone left to announce.
+	// If forgottenBy is not nil, theirs is this node's synced version, and is to be deleted. That peer deleted it so
+	// long ago that it has no tombstone left to announce.
 	forgottenBy *peer
 	// isCopy is true for the conflict copy of a peer's version. The copy is announced to that peer too, which may never
 	// see the conflict itself.
@@ -108,8 +108,8 @@ func (p *pathState) last() *incoming {
 	return p.incoming[len(p.incoming)-1]
 }
 
-// source returns the peer that need not be told of e, the entry that results from applying in, because it announced e
-// last. It returns nil if this node has derived e from in, as by a merge or as a conflict copy.
+// source returns the peer that need not be told of e, the entry that results from applying the version, because it
+// announced e last. It returns nil if this node has derived e from the version, as by a merge or as a conflict copy.
 func (in *incoming) source(e *merkle.Entry) *peer {
 	if len(in.from) == 0 || e != in.theirs || in.isCopy {
 		return nil
@@ -125,8 +125,8 @@ func (in *incoming) announcer() *peer {
 	return in.from[0]
 }
 
-// announcers returns the peers that have announced in. For a deletion without a tombstone, it returns the peer whose
-// tree has revealed the deletion.
+// announcers returns the peers that have announced the version. For a deletion without a tombstone, it returns the peer
+// whose tree has revealed the deletion.
 func (in *incoming) announcers() []*peer {
 	if in.forgottenBy != nil {
 		return []*peer{in.forgottenBy}
@@ -134,10 +134,10 @@ func (in *incoming) announcers() []*peer {
 	return in.from
 }
 
-// missed reports whether a peer has announced in, an attempt has failed, and its content is still not here.
+// missed reports whether a peer has announced the version, an attempt has failed, and its content is still not here.
 func (in *incoming) missed() bool { return len(in.from) > 0 && in.failed() && !in.content.Ready() }
 
-// undoHasNoSource reports whether in is a synced version that is to be restored on disk, but whose content the peers
+// undoHasNoSource reports whether this is a synced version that is to be restored on disk, but whose content the peers
 // have repeatedly failed to supply. That happens if the file was overwritten there too. in may be nil.
 func (in *incoming) undoHasNoSource() bool {
 	return in != nil && in.own && !in.content.Ready() && in.obstacle.why == reconcile.ForSource && in.tries > fetcher.AnnouncerTries
@@ -152,7 +152,7 @@ type ack struct {
 	left *int
 }
 
-// acknowledge queues the acks of in for sending, except those that an unfinished version still shares.
+// acknowledge queues the acks of the version for sending, except those that an unfinished version still shares.
 func (in *incoming) acknowledge() {
 	for _, a := range in.acks {
 		if a.left != nil {

@@ -50,8 +50,9 @@ func remedyForUnavailable(holders, outdated []string) string {
 // maxHolders is how many members a remedy names.
 const maxHolders = 3
 
-// holdersOf names the members that are not connected and may have the content of in, beginning with its author. The
-// user has to connect to one directly, because a peer in between does not pass on a file that it does not store.
+// holdersOf names the members that are not connected and may have the content of the version, beginning with its
+// author. The user has to connect to one directly, because a peer in between does not pass on a file that it does not
+// store.
 func (bl *backlog) holdersOf(in *incoming) (names []string) {
 	origin := in.theirs.Version.Origin()
 	for _, id := range bl.unasked(in) {
@@ -77,8 +78,8 @@ func (bl *backlog) isLost(in *incoming) bool {
 	return !endsByItself && in.want.Local == "" && len(bl.unasked(in)) == 0
 }
 
-// reportMissing lists in as unavailable or lost, and shows the problem in the status. If the user has already accepted
-// the loss, it gives the version up instead.
+// reportMissing lists the version as unavailable or lost, and shows the problem in the status. If the user has already
+// accepted the loss, it gives the version up instead.
 func (bl *backlog) reportMissing(in *incoming) {
 	if !slices.Contains(bl.at(in.path).incoming, in) {
 		return
@@ -122,8 +123,8 @@ func (bl *backlog) remedyForLost(path string) string {
 	return remedyGone
 }
 
-// noteEarlier records old, a version that in supersedes, as the fallback in case the content of in is lost. It keeps
-// only the latest version that a peer has offered to supply. old may be nil.
+// noteEarlier records old, a version that this version supersedes, as the fallback in case the content of this version
+// is lost. It keeps only the latest version that a peer has offered to supply. old may be nil.
 func (in *incoming) noteEarlier(old *incoming) {
 	if old == nil || in.theirs.Kind != merkle.File || old.missed() || len(old.suppliers()) == 0 {
 		return
@@ -133,8 +134,9 @@ func (in *incoming) noteEarlier(old *incoming) {
 	}
 }
 
-// abandonContent gives in up, after the user has accepted the loss of its content. It queues a peer's fallback version
-// ahead of in, so that this is on disk when the receiver publishes the local file again (republishLocal).
+// abandonContent gives a version up, after the user has accepted the loss of its content. If a peer has a fallback
+// version, that is queued first, so that it is on disk when the receiver publishes the local file again
+// (republishLocal).
 func (bl *backlog) abandonContent(in *incoming) {
 	if old := in.earlier; old != nil && !in.own && !in.givenUp {
 		old.receivedAt = time.Now()
@@ -148,8 +150,8 @@ func (bl *backlog) abandonContent(in *incoming) {
 	bl.resume(in.path)
 }
 
-// abandonDependents gives up the waiting versions of the repository or database that in belongs to. Applied without in,
-// they would corrupt the local copy.
+// abandonDependents gives up the waiting versions that belong to the same repository or database as a lost version.
+// Applied without it, they would corrupt the local copy.
 func (bl *backlog) abandonDependents(in *incoming) {
 	of, _ := bl.unitOf(in.path)
 	for path, queue := range bl.paths.queues() {
@@ -214,8 +216,8 @@ func (bl *backlog) lostAt(covers func(string) bool) error {
 	return nil
 }
 
-// staysLost reports whether in is reported as lost, and nothing has happened since that would justify a retry. in may
-// be nil.
+// staysLost reports whether the version is reported as lost, and nothing has happened since that would justify a retry.
+// in may be nil.
 func (bl *backlog) staysLost(in *incoming) bool {
 	paused := in.awaitsSource() && !in.obstacle.until.IsZero() && in.want.Local == ""
 	return paused && in.reported && bl.search.lost.StateOf(in.path, in.theirs) == replication.Lost
@@ -225,7 +227,7 @@ func (bl *backlog) lostError(in *incoming) error {
 	return fmt.Errorf("%s: %w (%s)", in.path, control.ErrContentLost, bl.remedyForLost(in.path))
 }
 
-// awaitsSource reports whether the last fetch of in has found no peer with its content. in may be nil.
+// awaitsSource reports whether the last fetch of the version has found no peer with its content. in may be nil.
 func (in *incoming) awaitsSource() bool {
 	return in != nil && in.obstacle.why == reconcile.ForSource && !in.content.Ready()
 }

@@ -11,7 +11,8 @@ import (
 // that does not fit on the disk, it is reported as a problem, so no other change waits for it, and the folder does not
 // count as in sync.
 
-// awaitUnmetered pauses in without a time limit. RetryDownloads, a new announcement or a waiting caller ends the pause.
+// awaitUnmetered pauses the version without a time limit. RetryDownloads, a new announcement or a waiting caller ends
+// the pause.
 func (bl *backlog) awaitUnmetered(in *incoming, now time.Time) {
 	const never = 100 * 365 * 24 * time.Hour
 	// A caller has begun to wait for the version since the fetch started, so the limit no longer applies.
@@ -24,7 +25,7 @@ func (bl *backlog) awaitUnmetered(in *incoming, now time.Time) {
 	bl.clearOtherAttempts(meteredOwner, in.path)
 }
 
-// endMeteredWait ends the wait of in for an unmetered connection, and reports whether there was one.
+// endMeteredWait ends the wait of the version for an unmetered connection, and reports whether there was one.
 func (bl *backlog) endMeteredWait(in *incoming) bool {
 	// The problem is cleared in any case, because it may belong to an earlier version of the path.
 	bl.problems.Clear(meteredOwner, in.path)

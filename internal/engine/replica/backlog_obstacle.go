@@ -47,8 +47,8 @@ const waitAgain = time.Second
 // version can be applied there.
 var errChangedHere = catalog.ErrChanged
 
-// awaitPath makes in wait until path is resumed. If the version at path has failed, or is reported as waiting for a
-// program, in inherits that state, so that the user sees both.
+// awaitPath makes a version wait until path is resumed. If the first version at path has failed, or its wait is
+// reported, the waiting version inherits that state, so that the user sees both.
 func (bl *backlog) awaitPath(in *incoming, path string, now time.Time) {
 	in.obstacle.path = path
 	other := bl.at(path)
@@ -69,8 +69,8 @@ func (bl *backlog) awaitPath(in *incoming, path string, now time.Time) {
 	}
 }
 
-// pause delays the next attempt at in until the given time. It sets no timer: the receiver does that when it next
-// examines the path.
+// pause delays the next attempt at the version until the given time. It sets no timer: the receiver does that when it
+// next examines the path.
 func (in *incoming) pause(reason reconcile.Reason, until time.Time) {
 	in.obstacle.why, in.obstacle.until = reason, until
 }
@@ -78,7 +78,7 @@ func (in *incoming) pause(reason reconcile.Reason, until time.Time) {
 // endPause allows the next attempt at once. The caller must also resume the path.
 func (in *incoming) endPause() { in.obstacle.until = time.Time{} }
 
-// failed reports whether an attempt at in has failed, or in is stuck behind an obstacle.
+// failed reports whether an attempt at the version has failed, or it is stuck behind an obstacle.
 func (in *incoming) failed() bool { return in.tries > 0 || in.obstacle.stuck }
 
 // yieldToUser delays a version, with backoff, so that a local change of its path is published first.

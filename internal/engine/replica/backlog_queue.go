@@ -13,12 +13,12 @@ import (
 // This file adds versions to the queue of a path, and removes them. It keeps the fetcher, the order of deletions and
 // the order of units consistent with the queues. backlog.go describes the whole.
 
-// enqueue adds in to the queue of its path. The outcome depends on the last version in that queue:
+// enqueue adds a new version to the queue of its path. The outcome depends on the last version in that queue:
 //
-//   - If in is the same or older, it is not queued. The last version takes over its acks, and if the two are the same,
-//     also its announcers.
-//   - If in is newer, and no work has begun on the last version, in replaces it and takes over its acks.
-//   - Otherwise in is appended.
+//   - If the new one is the same or older, it is not queued. The last version takes over its acks, and if the two are
+//     the same, also its announcers.
+//   - If the new one supersedes the last, on which no work has begun, it replaces that and takes over its acks.
+//   - Otherwise the new one is appended.
 func (bl *backlog) enqueue(in *incoming) {
 	bl.keepDocument(in)
 	in.aboveHorizon = !bl.catalog.Horizon().Covers(in.theirs.Version.Vector)
@@ -43,7 +43,7 @@ func (bl *backlog) enqueue(in *incoming) {
 			in.noteEarlier(last)
 		}
 		switch {
-		// These versions must neither absorb in nor be replaced by it.
+		// These versions must neither absorb the new one nor be replaced by it.
 		case bl.paths.undoes(last), last.renamed, last.own && in.forgottenBy != nil:
 		case order == merkle.Same && in.theirs.Hash() == last.theirs.Hash(), order == merkle.Before:
 			last.acks = append(last.acks, in.acks...)
@@ -125,8 +125,8 @@ func (bl *backlog) withdraw(path string) {
 	bl.resume(path)
 }
 
-// drop removes in from its queue, cancels its download, and lets the versions that are ordered behind it go on. It
-// neither acknowledges in nor removes its temporary file.
+// drop removes the version from its queue, cancels its download, and lets the versions that are ordered behind it go
+// on. It neither acknowledges the version nor removes its temporary file.
 func (bl *backlog) drop(in *incoming) {
 	bl.closeToOpen.Touch(in.path)
 	bl.fetcher.Remove(&in.want)
@@ -171,8 +171,8 @@ func (bl *backlog) enqueueAnnounced(in *incoming) {
 }
 
 // enqueueForgotten prevents a false conflict on a node that was restored from a backup. A peer may have deleted the
-// synced version long ago, dropped the tombstone, and then created the path again as in. The two versions now look
-// concurrent. So enqueueForgotten queues the missed deletion ahead of in.
+// synced version long ago, dropped the tombstone, and then created the path again. The version that it announces then
+// looks concurrent with the synced one. So enqueueForgotten queues the missed deletion first.
 //
 // A lazy peer is no evidence of such a deletion, because it also drops the loser of a conflict. Its version is delayed
 // instead, so that a peer with all files can announce it too.
@@ -197,23 +197,23 @@ func (bl *backlog) enqueueForgotten(in *incoming) {
 // fullPeerTime is how long a restored node waits for a peer without -lazy to announce a version too.
 const fullPeerTime = 10 * time.Second
 
-// giveUp removes in from its queue without an acknowledgement, and discards what was fetched. The next comparison with
-// a peer finds the version again.
-func (bl *backlog) giveUp(in *incoming) {
+// dropAndAskAgain removes a version from its queue without an acknowledgement, and discards what was fetched. The next
+// comparison with a peer finds the version again.
+func (bl *backlog) dropAndAskAgain(in *incoming) {
 	bl.unfetch(in)
 	bl.closeToOpen.GivenUp(in.path)
 	bl.drop(in)
 	bl.sessions.AskAgain(in.path)
 }
 
-// unfetch discards the fetched content of in, unless background work is using it.
+// unfetch discards the fetched content of the version, unless background work is using it.
 func (bl *backlog) unfetch(in *incoming) {
 	if in.content.Ready() && !in.inProgress() {
 		bl.discardContent(in)
 	}
 }
 
-// discardContent removes the temporary file of in, if it has one.
+// discardContent removes the temporary file of the version, if it has one.
 func (bl *backlog) discardContent(in *incoming) { bl.placer.Discard(&in.content, in.path) }
 
 // fetchAbsent queues the synced version of path, which the caller has found missing on disk, for example because it was

@@ -29,8 +29,9 @@ type futileTries struct {
 	synced *merkle.Entry
 }
 
-// countFutile counts an attempt at in that found the path changed. The count restarts if the synced entry has changed,
-// or if a directory above waits for approval. From futileToReport attempts on, in is reported and retried less often.
+// countFutile counts an attempt that found the version's path changed. The count restarts if the synced entry has
+// changed, or if a directory above waits for approval. From futileToReport attempts on, the version is reported and
+// retried less often.
 func (bl *backlog) countFutile(in *incoming, cause error, now time.Time) {
 	if synced := bl.tree.Get(in.path); in.obstacle.why == reconcile.ForParentApproval || !merkle.SameEntry(synced, in.futile.synced) {
 		bl.endFutile(in)
@@ -47,7 +48,7 @@ func (bl *backlog) countFutile(in *incoming, cause error, now time.Time) {
 	}
 }
 
-// endFutile clears the problem that countFutile has reported for in, if any.
+// endFutile clears the problem that countFutile has reported for the version, if any.
 func (bl *backlog) endFutile(in *incoming) {
 	if in.futile.n >= futileToReport {
 		bl.problems.Clear(futileOwner, in.path)

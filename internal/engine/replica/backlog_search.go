@@ -48,8 +48,8 @@ type searchedFor struct {
 // maxSearched limits the entries of searchState.searched.
 const maxSearched = 1024
 
-// mayBeNameOnly reports whether the content of in may exist only under another name. That is so if all its announcers
-// are lazy or keep only some directories. Without announcers, it is so on a lazy node and during a revert.
+// mayBeNameOnly reports whether the content of the version may exist only under another name. That is so if all its
+// announcers are lazy or keep only some directories. Without announcers, it is so on a lazy node and during a revert.
 func (bl *backlog) mayBeNameOnly(in *incoming) bool {
 	if len(in.from) == 0 {
 		return bl.o.Lazy || bl.at(in.path).held.why().IsReverted()
@@ -57,7 +57,7 @@ func (bl *backlog) mayBeNameOnly(in *incoming) bool {
 	return !slices.ContainsFunc(in.from, func(p *peer) bool { return !bl.lazy[p.ID] && !bl.replication.LeavesOut(p) })
 }
 
-// needsSearch reports whether to search for the content of in by its hash, now that a fetch has failed.
+// needsSearch reports whether to search for a version's content by its hash, now that a fetch has failed.
 func (bl *backlog) needsSearch(in *incoming) bool {
 	if bl.search.noSearch {
 		return false
@@ -66,9 +66,9 @@ func (bl *backlog) needsSearch(in *incoming) bool {
 	return bl.mayBeNameOnly(in) || unsupplied || in.tries >= triesToReport && !bl.paths.undoes(in)
 }
 
-// hasNoSource reports whether in may be given up without asking the user: it may be only a new name (mayBeNameOnly),
-// and no member has its content. A lazy member that has never changed the file need not have answered, because it can
-// only have a copy of what another member had. A lazy node always gets false.
+// hasNoSource reports whether the version may be given up without asking the user: it may be only a new name
+// (mayBeNameOnly), and no member has its content. A lazy member that has never changed the file need not have answered,
+// because it can only have a copy of what another member had. A lazy node always gets false.
 func (bl *backlog) hasNoSource(in *incoming) bool {
 	if bl.o.Lazy || len(in.want.Lacking()) == 0 || in.want.Local != "" || !bl.mayBeNameOnly(in) {
 		return false

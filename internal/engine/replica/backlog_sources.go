@@ -54,8 +54,8 @@ func (bl *backlog) supplyOf(p *peer, a *syncproto.Announcement) (s availability)
 	return s
 }
 
-// addAnnouncers adds the peers of again, a repeated announcement of in. What they now say about the content replaces
-// what they said before.
+// addAnnouncers adds the peers of again, a repeated announcement of the version. What they now say about the content
+// replaces what they said before.
 func (in *incoming) addAnnouncers(again *incoming) {
 	for _, p := range again.suppliers() {
 		if !slices.Contains(in.suppliers(), p) {
@@ -81,9 +81,9 @@ func (bl *backlog) hasSupplier(in *incoming) bool {
 	return slices.ContainsFunc(in.suppliers(), bl.isConnected)
 }
 
-// fromAbsent reports whether in still needs its content, and all its suppliers are disconnected or have stopped
-// answering. If it never had a supplier, its announcers count instead, because they may get the content from a node
-// that this one cannot reach. in may be nil.
+// fromAbsent reports whether the version still needs its content, and all its suppliers are disconnected or have
+// stopped answering. If it never had a supplier, its announcers count instead, because they may get the content from a
+// node that this one cannot reach. in may be nil.
 func (bl *backlog) fromAbsent(in *incoming, now time.Time) bool {
 	if in == nil || len(in.from) == 0 || in.content.Ready() {
 		return false
@@ -95,10 +95,10 @@ func (bl *backlog) fromAbsent(in *incoming, now time.Time) bool {
 	return !slices.ContainsFunc(peers, func(p *peer) bool { return bl.isConnected(p) && !p.Silence.Absent(now) })
 }
 
-// awaitsUpload reports whether this lazy node keeps in out of its tree until a second machine has the content. If it
-// applied in at once and the writer then left, programs could read neither version. Urgent versions do not wait, as
-// when a lock needs them, and neither do the new files of a first sync. Nor does in wait if no other peer would
-// download it.
+// awaitsUpload reports whether this lazy node keeps the version out of its tree until a second machine has the content.
+// If it applied the version at once and the writer then left, programs could read neither version. Urgent versions do
+// not wait, as when a lock needs them, and neither do the new files of a first sync. Nor does the version wait if no
+// other peer would download it.
 func (bl *backlog) awaitsUpload(in *incoming, now time.Time) bool {
 	p := in.uploader
 	switch {

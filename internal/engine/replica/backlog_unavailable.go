@@ -41,8 +41,8 @@ func (u *unavailableFiles) retryWith(p *peer) {
 	}
 }
 
-// announced is called when the peers in by announce in again. If in is paused, it lets the lazy ones among them be
-// asked again, because a lazy peer downloads the content only when it is asked to search for it.
+// announced is called when some peers announce a queued version again. If the version is paused, the lazy ones among
+// them may be asked again, because a lazy peer downloads the content only when it is asked to search for it.
 func (u *unavailableFiles) announced(in *incoming, by []*peer) {
 	for _, p := range by {
 		if u.paused[in] && u.bl.lazy[p.ID] {
@@ -51,8 +51,8 @@ func (u *unavailableFiles) announced(in *incoming, by []*peer) {
 	}
 }
 
-// sources returns the peers that are still worth asking for in, given their answers in found. They may have the
-// content, or may get it without announcing it. A peer that has itself searched for the file here is not among the
+// sources returns the peers that are still worth asking for the version, given their answers in found. They may have
+// the content, or may get it without announcing it. A peer that has itself searched for the file here is not among the
 // latter: it waits for the same version, and announces its arrival.
 func (u *unavailableFiles) sources(in *incoming, found replication.Sources) []*peer {
 	bl, list := u.bl, slices.Concat(found.Serving, found.Lazy)
@@ -65,8 +65,8 @@ func (u *unavailableFiles) sources(in *incoming, found replication.Sources) []*p
 	return list
 }
 
-// pause stops the retries of in if it is reported, no peer is worth asking again, and nothing else is about to end its
-// wait. found has the peers' answers about its content.
+// pause stops the retries of the version if it is reported, no peer is worth asking again, and nothing else is about to
+// end its wait. found has the peers' answers about its content.
 func (u *unavailableFiles) pause(in *incoming, found replication.Sources) {
 	if !in.awaitsSource() || !in.obstacle.until.After(time.Now()) || in.want.Local != "" {
 		return
@@ -105,7 +105,7 @@ func (u *unavailableFiles) retryFound() {
 	}
 }
 
-// retry resumes in if pause has paused it. in may be nil.
+// retry resumes the version if pause has paused it. in may be nil.
 func (u *unavailableFiles) retry(in *incoming) {
 	if u.paused[in] {
 		delete(u.paused, in)

@@ -39,8 +39,8 @@ func (bl *backlog) unitOf(path string) (appfiles.Unit, appfiles.Role) {
 	})
 }
 
-// joinUnit adds in, which was just queued, to the order of its unit, if it belongs to one. For a journal it also adds
-// the queued versions of the database, which needed no order until now.
+// joinUnit adds the version, which was just queued, to the order of its unit, if it belongs to one. For a journal it
+// also adds the queued versions of the database, which needed no order until now.
 func (bl *backlog) joinUnit(in *incoming) {
 	deletes := in.deletes()
 	hasNoSender := len(in.announcers()) == 0 && !bl.waiting.Has(in.path, in.theirs)
@@ -60,8 +60,8 @@ func (bl *backlog) joinUnit(in *incoming) {
 	}
 }
 
-// leaveUnit removes in from the order of its unit, and tells the Inbox whether the tree now includes the version. If it
-// does not, the versions that waited for in lose their proofs.
+// leaveUnit removes the version from the order of its unit, and tells the Inbox whether the tree now includes the
+// version. If it does not, the versions that waited for the version lose their proofs.
 func (bl *backlog) leaveUnit(in *incoming) {
 	if in.order != nil {
 		mine := bl.tree.Get(in.path)
@@ -130,8 +130,8 @@ func (v unitVersion) provableBy(p *peer) bool {
 	return v.bl.peers[p.ID] == p && !lostData
 }
 
-// amend adjusts t, the facts of the version, for the order of its unit.
-func (v unitVersion) amend(t *reconcile.Incoming) {
+// amendFacts adjusts t, the facts of the version, for the order of its unit.
+func (v unitVersion) amendFacts(t *reconcile.Incoming) {
 	bl, in := v.bl, v.in
 	t.Early, t.Overtaken = in.order.Waits(), t.Overtaken && !v.stays()
 	// Data that other versions need is never given up by itself, because they would corrupt the local copy.

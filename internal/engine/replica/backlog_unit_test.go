@@ -7,7 +7,7 @@ import (
 )
 
 // Both files wait for a comparison, which begins while the roots and vectors that the receiver knows are empty.
-func TestADatabaseAndItsJournalAreTheFirstFiles(t *testing.T) {
+func TestDatabaseAndJournalSyncIntoAnEmptyFolder(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", nil), startNode(t, "b", nil)
 	connect(a, b)

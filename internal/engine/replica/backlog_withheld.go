@@ -27,9 +27,10 @@ type withheldFiles struct {
 	asking bool
 }
 
-// missed is called when a fetch or, if searched is set, a search for in has found no source. It schedules the question
-// to all peers. While a supplier is connected, the first failures do not count, because it has usually replaced the
-// version and is about to say so. A conflict copy may be this machine's own work, so it is searched for first.
+// missed is called when a fetch or, if searched is set, a search for the version has found no source. It schedules the
+// question to all peers. While a supplier is connected, the first failures do not count, because it has usually
+// replaced the version and is about to say so. A conflict copy may be this machine's own work, so it is searched for
+// first.
 func (w *withheldFiles) missed(in *incoming, searched bool) {
 	_, isCopy := reconcile.ParseCopy(in.path)
 	switch {
@@ -78,8 +79,8 @@ func (w *withheldFiles) askable() (peers []*peer) {
 	return peers
 }
 
-// decide acts on the peers' answers about in. It fetches from the peers that serve the content. If there are none, and
-// some node ignores the file, it marks in as withheld, so that it is applied without its content.
+// decide acts on the peers' answers about the version. It fetches from the peers that serve the content. If there are
+// none, and some node ignores the file, it marks the version as withheld, so that it is applied without its content.
 func (w *withheldFiles) decide(in *incoming, found replication.Sources) {
 	bl := w.bl
 	for _, p := range found.Serving {
@@ -96,8 +97,8 @@ func (w *withheldFiles) decide(in *incoming, found replication.Sources) {
 	bl.unavailable.pause(in, found)
 }
 
-// yieldsTo reports whether the synced version of the path is withheld and conflicts with in. If so, in replaces it
-// without a conflict copy, because only the withholding node has the content for one.
+// yieldsTo reports whether the synced version of the path is withheld and conflicts with the incoming version. If so,
+// the incoming version replaces it without a conflict copy, because only the withholding node has the content for one.
 func (w *withheldFiles) yieldsTo(in *incoming) bool {
 	if !w.bl.catalog.IsWithheld(in.path) || in.withheld || !in.theirs.Live() {
 		return false
@@ -115,9 +116,9 @@ func (w *withheldFiles) hasJournal(path string) bool {
 	})
 }
 
-// needsData reports whether in deletes data of a git repository in which other changes by the same author are withheld.
-// The withheld files may be what replaces that data, as a pack replaces loose objects, so the local copy is still
-// needed.
+// needsData reports whether the version deletes data of a git repository in which other changes by the same author are
+// withheld. The withheld files may be what replaces that data, as a pack replaces loose objects, so the local copy is
+// still needed.
 func (w *withheldFiles) needsData(in *incoming) bool {
 	bl := w.bl
 	if len(bl.catalog.Withheld()) == 0 || in.theirs.Live() || bl.o.Mode != Both {
@@ -134,7 +135,8 @@ func (w *withheldFiles) needsData(in *incoming) bool {
 	})
 }
 
-// addHolder adds p as a possible source of in, and retries in at once. It does nothing if p is a source already.
+// addHolder adds p as a possible source of the version, and retries the version at once. It does nothing if p is a
+// source already.
 func (w *withheldFiles) addHolder(in *incoming, p *peer) {
 	if !slices.Contains(in.holders, p) && !slices.Contains(in.suppliers(), p) {
 		in.holders, in.withheld = append(in.holders, p), false

@@ -13,7 +13,7 @@ import (
 // Kinds of work that belong to no one path.
 const (
 	scanning    reconcile.Work = (reconcile.AnyWork + 1) << iota // the first scan has not seen the whole folder
-	relinking                                                    // hard links await their final check: see compareAtRest
+	relinking                                                    // hard links await their final check
 	comparing                                                    // the tree is being compared with a peer's
 	announcing                                                   // a peer has not acknowledged all announcements
 	mergingRefs                                                  // a merge of packed-refs waits for an idle repository

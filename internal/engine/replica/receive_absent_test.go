@@ -10,8 +10,8 @@ import (
 	"resonate/internal/test/level"
 )
 
-// TestMemberReturnsAfterManyRenames has more renames wait, over a restart, than stay parsed.
-func TestMemberReturnsAfterManyRenames(t *testing.T) {
+// TestReturningMemberFollowsManyRenames has more renames wait, over a restart, than stay parsed.
+func TestReturningMemberFollowsManyRenames(t *testing.T) {
 	level.Slow(t)
 	const count = 3000
 	files := tree{"cur/": ""}

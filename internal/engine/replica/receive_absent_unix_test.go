@@ -11,9 +11,10 @@ import (
 	"resonate/internal/test/level"
 )
 
-// TestConflictByWayOfWhoLacksIt has two nodes change a file at once, of which both hear by way of a third that does not
-// have it on its disk, and then from each other: what one of them wrote is kept beside what the other did.
-func TestConflictByWayOfWhoLacksIt(t *testing.T) {
+// TestConflictRelayedByANodeWithoutTheFileKeepsBothVersions has two nodes change a file at once, of which both hear by
+// way of a third that does not have it on its disk, and then from each other: what one of them wrote is kept beside
+// what the other did.
+func TestConflictRelayedByANodeWithoutTheFileKeepsBothVersions(t *testing.T) {
 	level.Slow(t)
 	t.Parallel()
 	const name = "x:y"

@@ -98,7 +98,8 @@ func (rc *receiver) advanceFirst(path string, now time.Time) bool {
 	if in != nil {
 		// If the version still has to wait for another path, the next step finds that again.
 		in.obstacle.path = ""
-		// A pending read of the local file goes first, because the version must not replace unread changes.
+		// If the local file is still to be checked after a power loss, it is read first. The version must not replace
+		// bytes that no scan has seen.
 		rc.scanner.readAheadOfBacklog(path)
 	}
 	f := rc.backlog.facts(path, rc.at(path), now)

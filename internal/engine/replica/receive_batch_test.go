@@ -64,9 +64,9 @@ func (n *node) awaitsOne() (so bool) {
 	return so
 }
 
-// TestEndWhileABatchWaits ends a node that has all of a batch but one file. What it has fetched is nobody's: nothing of
-// it is kept as lost.
-func TestEndWhileABatchWaits(t *testing.T) {
+// TestStopDiscardsTheDownloadsOfAnIncompleteBatch ends a node that has all of a batch but one file. What it has fetched
+// is nobody's: nothing of it is kept as lost.
+func TestStopDiscardsTheDownloadsOfAnIncompleteBatch(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", installed), startNode(t, "b", nil)
 	connect(a, b)

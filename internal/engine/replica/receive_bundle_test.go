@@ -76,8 +76,9 @@ func TestBundledFilesHaveNoState(t *testing.T) {
 	}
 }
 
-// TestBundleIsOpened has something happen to one file, while its bundle waits for the rest of the directory.
-func TestBundleIsOpened(t *testing.T) {
+// TestBundleIsOpenedIfOneOfItsFilesChanges has something happen to one file, while its bundle waits for the rest of the
+// directory.
+func TestBundleIsOpenedIfOneOfItsFilesChanges(t *testing.T) {
 	t.Parallel()
 	after := func(l *liar, name string, a merkle.Attributes, data string) {
 		l.tells(syncproto.Announcement{Path: "d/" + name, Entry: l.entry(a), Data: []byte(data)})
@@ -116,8 +117,9 @@ func TestBundleIsOpened(t *testing.T) {
 	}
 }
 
-// TestBundleWithWrongBytes: the other files go in, and the directory is not acknowledged while one is missing.
-func TestBundleWithWrongBytes(t *testing.T) {
+// TestCorruptFileInABundleDelaysOnlyItselfAndTheAck: the other files go in, and the directory is not acknowledged while
+// one is missing.
+func TestCorruptFileInABundleDelaysOnlyItselfAndTheAck(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", nil)
 	l := newLiar(n, 0x11)
@@ -178,8 +180,8 @@ func TestWaitersSeeABundledFile(t *testing.T) {
 	})
 }
 
-// TestWaitForABundledFile has a peer that does not acknowledge.
-func TestWaitForABundledFile(t *testing.T) {
+// TestBundledFileIsUndeliveredUntilItIsAcknowledged has a peer that does not acknowledge.
+func TestBundledFileIsUndeliveredUntilItIsAcknowledged(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n", nil)
 	settled(t, n) // a directory that appears during the start may be published apart from its file

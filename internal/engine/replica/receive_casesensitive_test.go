@@ -13,8 +13,8 @@ import (
 
 // These tests are of shortcuts that are off on a disk that ignores case, as under Windows and macOS.
 
-// TestFurtherBundleIsOvertaken has something happen to one file while a worker writes its bundle.
-func TestFurtherBundleIsOvertaken(t *testing.T) {
+// TestFileMayChangeWhileItsFurtherBundleIsWritten has something happen to one file while a worker writes its bundle.
+func TestFileMayChangeWhileItsFurtherBundleIsWritten(t *testing.T) {
 	t.Parallel()
 	later := func(n *node, l *liar, a merkle.Attributes, data string) {
 		l.tells(syncproto.Announcement{Path: "d/b", Entry: l.entry(a), Data: []byte(data)})

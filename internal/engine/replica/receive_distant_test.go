@@ -143,8 +143,8 @@ func TestEditOfLongFileComesWithItsDifference(t *testing.T) {
 	}
 }
 
-// TestDifferenceIsReported has a node tell an edit of a long file as the difference to what it was.
-func TestDifferenceIsReported(t *testing.T) {
+// TestEditOfALargeFileIsAnnouncedAsADifference has a node tell an edit of a long file as the difference to what it was.
+func TestEditOfALargeFileIsAnnouncedAsADifference(t *testing.T) {
 	t.Parallel()
 	before := noise(1, 14<<20)
 	n := startNode(t, "n", tree{"f": before})

@@ -202,9 +202,9 @@ func TestLiesEndTheSession(t *testing.T) {
 	}
 }
 
-// TestAsksForOneSubtreeManyTimes has one message ask for the same directory as often as fits in: it costs no more than
-// once. It counts the allocations of the whole process, so it runs alone.
-func TestAsksForOneSubtreeManyTimes(t *testing.T) {
+// TestRepeatedRequestsForASubtreeCostNoMoreThanOne has one message ask for the same directory as often as fits in: it
+// costs no more than once. It counts the allocations of the whole process, so it runs alone.
+func TestRepeatedRequestsForASubtreeCostNoMoreThanOne(t *testing.T) {
 	if level.RanAlone(t) {
 		return
 	}
@@ -227,9 +227,9 @@ func TestAsksForOneSubtreeManyTimes(t *testing.T) {
 	}
 }
 
-// TestTellsOfNodesThatAreNone has a member tell what nodes have seen that nobody ever met: nobody else is notified of
-// them, and tombstones do not wait for them.
-func TestTellsOfNodesThatAreNone(t *testing.T) {
+// TestInventedNodesAreNeitherForwardedNorAwaited has a member tell what nodes have seen that nobody ever met: nobody
+// else is notified of them, and tombstones do not wait for them.
+func TestInventedNodesAreNeitherForwardedNorAwaited(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", tree{"f": "f", "g": "g"}), startNode(t, "b", nil)
 	l := newLiar(a, 0x11)
@@ -284,7 +284,7 @@ func (l *liar) raw(b []byte) {
 	}
 }
 
-func TestHandshakeRefusals(t *testing.T) {
+func TestBadHandshakeIsRefusedWithAReason(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
 		name string
@@ -388,7 +388,7 @@ func (lies) List(string, merkle.Hash) (merkle.BlockList, error) {
 	return merkle.BlockList{{Hash: merkle.HashBlock([]byte("few")), Size: 3}}, nil
 }
 
-func TestLiesAboutContent(t *testing.T) {
+func TestWrongContentIsReportedAndNotApplied(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("long", 1<<14)
 	blocks, _, err := merkle.Split(strings.NewReader(long), nil)
@@ -454,7 +454,7 @@ func TestLiesAboutContent(t *testing.T) {
 	}
 }
 
-func TestOutermost(t *testing.T) {
+func TestOutermostDropsNestedAndRepeatedPaths(t *testing.T) {
 	paths := []string{"d/e/f", "d-e", "d/e", "x", "d", "d/e", "x", "y/z", "y/zz", "d.e/f"}
 	if got, want := folder.Outermost(paths), []string{"d", "d-e", "d.e/f", "x", "y/z", "y/zz"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)

@@ -13,8 +13,8 @@ import (
 	"resonate/syncproto"
 )
 
-// TestLinkThatLeadsOutside has a peer write and delete through a symlink.
-func TestLinkThatLeadsOutside(t *testing.T) {
+// TestPeerCannotWriteOrDeleteThroughASymlink has a peer write and delete through a symlink.
+func TestPeerCannotWriteOrDeleteThroughASymlink(t *testing.T) {
 	level.E2E(t)
 	for _, row := range []struct {
 		name string

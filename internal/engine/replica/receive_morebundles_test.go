@@ -111,8 +111,8 @@ func TestFurtherBundleReplacesNoFile(t *testing.T) {
 	b.wantNothingTemporary()
 }
 
-// TestKilledAmidAFurtherBundle: the files that were renamed count as the peer's, and the others come again.
-func TestKilledAmidAFurtherBundle(t *testing.T) {
+// TestFurtherBundleIsCompletedAfterAKill: the files that were renamed count as the peer's, and the others come again.
+func TestFurtherBundleIsCompletedAfterAKill(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
 	tr := largeDirectory()

@@ -132,8 +132,8 @@ func (p *patchPair) wantKept(want []string) {
 
 func (p *patchPair) earlier() []string { return p.versions[:len(p.versions)-1] }
 
-// TestPatchedImage edits a disk image, which a user of the receiver then destroys.
-func TestPatchedImage(t *testing.T) {
+// TestHistoryOfAPatchedFileSurvivesItsDestruction edits a disk image, which a user of the receiver then destroys.
+func TestHistoryOfAPatchedFileSurvivesItsDestruction(t *testing.T) {
 	level.E2E(t)
 	p := newPatchPair(t)
 	p.wantPatches(0)
@@ -161,8 +161,9 @@ func TestPatchedImage(t *testing.T) {
 	holds(t, tree{"f": p.versions[0]}, p.a, p.b)
 }
 
-// TestPatchOfAShorterFile edits a file whose record is in doubt after each swap, until the receiver has read it.
-func TestPatchOfAShorterFile(t *testing.T) {
+// TestShorterFileIsPatchedOnceItHasBeenRead edits a file whose record is in doubt after each swap, until the receiver
+// has read it.
+func TestShorterFileIsPatchedOnceItHasBeenRead(t *testing.T) {
 	level.Slow(t)
 	p := startPatchPair(t)
 	made := t.TempDir() + "/f"
@@ -181,8 +182,9 @@ func TestPatchOfAShorterFile(t *testing.T) {
 	p.wantKept(p.earlier())
 }
 
-// TestPatchedLog appends to a log. A reader at the receiver has to find a version that was written, each time.
-func TestPatchedLog(t *testing.T) {
+// TestReaderOfAPatchedLogSeesOnlyWholeVersions appends to a log. A reader at the receiver has to find a version that
+// was written, each time.
+func TestReaderOfAPatchedLogSeesOnlyWholeVersions(t *testing.T) {
 	level.E2E(t)
 	skipLongPatches(t)
 	p := newPatchPair(t)
@@ -215,8 +217,8 @@ func TestPatchedLog(t *testing.T) {
 	p.wantKept(p.earlier())
 }
 
-// TestPatchesBesideAMap keeps a version mapped at the receiver, as a reader of LMDB does.
-func TestPatchesBesideAMap(t *testing.T) {
+// TestPatchNeverChangesAMappedVersion keeps a version mapped at the receiver, as a reader of LMDB does.
+func TestPatchNeverChangesAMappedVersion(t *testing.T) {
 	level.E2E(t)
 	skipLongPatches(t)
 	p := newPatchPair(t)
@@ -250,7 +252,7 @@ func TestFileWithTwoNamesIsNotPatched(t *testing.T) {
 	}
 }
 
-func TestPatchAfterARestart(t *testing.T) {
+func TestSpareIsPatchedAfterARestart(t *testing.T) {
 	skipLongPatches(t)
 	p := newPatchPair(t)
 	p.must(p.b.end())
@@ -274,8 +276,9 @@ func writeDuringAPatch(t *testing.T, label safefs.Label) *patchPair {
 	return p
 }
 
-// TestUserMeetsAPatch writes to the file while the patch is made, and in the instant of its swap.
-func TestUserMeetsAPatch(t *testing.T) {
+// TestLocalWriteDuringAPatchBecomesAConflict writes to the file while the patch is made, and in the instant of its
+// swap.
+func TestLocalWriteDuringAPatchBecomesAConflict(t *testing.T) {
 	level.E2E(t)
 	for _, label := range []safefs.Label{"patch.write", "apply.swap"} {
 		p := writeDuringAPatch(t, label)
@@ -297,8 +300,9 @@ func TestUserMeetsAPatch(t *testing.T) {
 	}
 }
 
-// TestPatchedDatabase has SQLite change a database whose journal stays beside it, and read it at the receiver.
-func TestPatchedDatabase(t *testing.T) {
+// TestPatchedDatabaseStaysConsistent has SQLite change a database whose journal stays beside it, and read it at the
+// receiver.
+func TestPatchedDatabaseStaysConsistent(t *testing.T) {
 	level.E2E(t)
 	skipLongPatches(t)
 	if _, err := exec.LookPath("sqlite3"); err != nil {

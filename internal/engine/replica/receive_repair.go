@@ -24,9 +24,9 @@ import (
 //   1. Each new record is compared with its synced entry. A path that differs gets the flag metadataDiffers.
 //   2. The repair waits until the path has been quiet for quietTime, because the next version often removes the
 //      difference.
-//   3. If the path still differs, its entry is applied again. That sets the metadata in place, or gives the path an inode
-//      of its own if other names of the inode have other entries. Names whose entries say that they are one file are
-//      linked again.
+//   3. If the path still differs, its entry is applied again. That sets the metadata in place, or gives the path an
+//      inode of its own if other names of the inode have other entries. Names whose entries say that they are one
+//      file are linked again.
 //
 // A file that differs from its record has a local change. It is scanned, and never repaired.
 
@@ -230,11 +230,11 @@ func (rc *receiver) repairPath(path string) {
 	if err != nil || !folder.SameDisk(disk, info) || !rc.scanner.attributesAsRecorded(path, info) {
 		// The file differs from its record, so a scan must record or publish that first.
 		rc.markForScan(path)
-		rc.tryAgain(path, e, 1)
+		rc.countFailedRepair(path, e, 1)
 		return
 	}
 	if fit {
-		rc.rejoin(path, first, e)
+		rc.relinkTo(path, first, e)
 		return
 	}
 	tried.put = true
@@ -243,9 +243,9 @@ func (rc *receiver) repairPath(path string) {
 	rc.backlog.fetchFirst(path, nil)
 }
 
-// rejoin replaces the file at path with a hard link to first. After a failure it schedules a retry, unless the disk
+// relinkTo replaces the file at path with a hard link to first. After a failure it schedules a retry, unless the disk
 // cannot make the link.
-func (rc *receiver) rejoin(path, first string, e *merkle.Entry) {
+func (rc *receiver) relinkTo(path, first string, e *merkle.Entry) {
 	var link placer.Content
 	linked, err := rc.applier.linkWith(&link, path, e, first)
 	if linked {
@@ -261,15 +261,16 @@ func (rc *receiver) rejoin(path, first string, e *merkle.Entry) {
 	}
 	rc.log.Debug("cannot create hard link", "path", path, "to", first, "cause", err)
 	if errors.Is(err, errNoLink) && !folder.Absent(err) {
-		rc.tryAgain(path, e, maxAttempts)
+		rc.countFailedRepair(path, e, maxAttempts)
 		return
 	}
 	rc.markForScan(first) // a program is changing one of them
-	rc.tryAgain(path, e, 1)
+	rc.countFailedRepair(path, e, 1)
 }
 
-// tryAgain counts n failed attempts to make path match e, and schedules another unless that reaches maxAttempts.
-func (rc *receiver) tryAgain(path string, e *merkle.Entry, n int) {
+// countFailedRepair counts n failed attempts to make path match e, and schedules another unless that reaches
+// maxAttempts.
+func (rc *receiver) countFailedRepair(path string, e *merkle.Entry, n int) {
 	tried := rc.attemptsAt(path, e)
 	tried.n += n
 	rc.paths.setAttempts(path, tried)

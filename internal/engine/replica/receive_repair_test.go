@@ -15,9 +15,9 @@ import (
 	"resonate/merkle"
 )
 
-// TestWrittenUnderANameThatGoes has a file written through one of its names, which is removed before that is looked at:
-// the kernel tells of no change under the others.
-func TestWrittenUnderANameThatGoes(t *testing.T) {
+// TestWriteThroughARemovedHardLinkIsFound has a file written through one of its names, which is removed before that is
+// looked at: the kernel tells of no change under the others.
+func TestWriteThroughARemovedHardLinkIsFound(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
 		name string
@@ -44,8 +44,9 @@ func TestWrittenUnderANameThatGoes(t *testing.T) {
 	}
 }
 
-// TestConflictOfLinkedFiles has a file with two names written on both sides: its copies are one file, everywhere.
-func TestConflictOfLinkedFiles(t *testing.T) {
+// TestConflictCopiesOfHardLinksStayLinked has a file with two names written on both sides: its copies are one file,
+// everywhere.
+func TestConflictCopiesOfHardLinksStayLinked(t *testing.T) {
 	t.Parallel()
 	a, b := newNode(t, "a", tree{"f": "base"}), startNode(t, "b", nil)
 	a.hardLink("f", "g")
@@ -170,9 +171,9 @@ func TestFileThatDiffersFromItsEntryIsAppliedAgain(t *testing.T) {
 	}
 }
 
-// TestStrangersPart leaves at one of two nodes an inode that names of different files share: they come apart, and the
-// others' names stay.
-func TestStrangersPart(t *testing.T) {
+// TestDifferentFilesOnOneInodeAreSeparated leaves at one of two nodes an inode that names of different files share:
+// they come apart, and the others' names stay.
+func TestDifferentFilesOnOneInodeAreSeparated(t *testing.T) {
 	level.Slow(t)
 	t.Parallel()
 	for _, row := range []struct{ name, keeps, comes string }{
@@ -213,8 +214,9 @@ func TestStrangersPart(t *testing.T) {
 	}
 }
 
-// TestPartsOfNothing leaves the part of a file that was being fetched when the trees became equal.
-func TestPartsOfNothing(t *testing.T) {
+// TestPartialDownloadIsDroppedWhenTheTreesAreEqual leaves the part of a file that was being fetched when the trees
+// became equal.
+func TestPartialDownloadIsDroppedWhenTheTreesAreEqual(t *testing.T) {
 	a, b := startNode(t, "a", tree{"f": "base"}), startNode(t, "b", nil)
 	connect(a, b)
 	holds(t, tree{"f": "base"}, a, b)
@@ -253,9 +255,9 @@ func TestPartSurvivesALostSource(t *testing.T) {
 	})
 }
 
-// TestChangedUnderAnotherName has a file with two names changed by way of a third one, of which no event tells the
-// node: it is seen when all is at rest after the next change of one of the names.
-func TestChangedUnderAnotherName(t *testing.T) {
+// TestUnreportedChangeOfAHardLinkIsFoundWhenIdle has a file with two names changed by way of a third one, of which no
+// event tells the node: it is seen when all is at rest after the next change of one of the names.
+func TestUnreportedChangeOfAHardLinkIsFoundWhenIdle(t *testing.T) {
 	n := startNode(t, "a", tree{"f": "base"})
 	n.hardLink("f", "g")
 	until(t, "f and g are agreed to be one file", func() bool { e := n.entry("f"); return e != nil && !e.Link.IsZero() })

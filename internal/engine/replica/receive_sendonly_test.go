@@ -66,7 +66,7 @@ func standStill(t testing.TB, nodes ...*node) {
 	})
 }
 
-func TestSenderTakesNothing(t *testing.T) {
+func TestSendOnlyNodeAppliesNothing(t *testing.T) {
 	t.Parallel()
 	base := tree{"edited": "e", "deleted": "d", "dir/x": "x", "both": "b", "moved/y": "y"}
 	a, b := newSender(t, "a", base), startNode(t, "b", tree{"theirs": "t", "new/z": "z"})

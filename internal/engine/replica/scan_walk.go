@@ -124,7 +124,7 @@ func (s *scan) run(dir string, first bool, begun time.Time) {
 	s.dir(dir)
 	s.send()
 	if first {
-		s.postponed()
+		s.runLaterPasses()
 	}
 	sc.loop.Post(func() {
 		if sc.scanEnded(dir, first, begun); dir == "" && sc.ctx.Err() == nil {
@@ -157,7 +157,7 @@ func (sc *scanner) scanEnded(dir string, first bool, begun time.Time) {
 	if first {
 		sc.expandAll(func(d *goneDir) bool { return d.newName == "" })
 		sc.firstScanListed()
-		// This must precede SetScanned, because the triage treats the changes of the first scan differently.
+		// The changes that were found so far are judged now, because other rules apply to those of the first scan.
 		sc.onFirstScanListed()
 		if sc.unclean || sc.judgesBackup() || sc.review.Open() || sc.paths.count(beingRead) > 0 {
 			sc.retryAll() // incoming versions have waited for this scan
@@ -206,8 +206,9 @@ func (sc *scanner) recordedDirs() map[string]bool {
 	return dirs
 }
 
-// postponed runs passes 2 and 3 of the first scan. Pass 2 runs on the loop, in batches, so that other work can go on.
-func (s *scan) postponed() {
+// runLaterPasses runs passes 2 and 3 of the first scan. Pass 2 runs on the loop, in batches, so that other work can go
+// on.
+func (s *scan) runLaterPasses() {
 	sc := s.sc
 	for more := true; more; {
 		err := sc.loop.Do(sc.ctx, func() {
