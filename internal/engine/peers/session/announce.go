@@ -16,7 +16,7 @@ import (
 //
 //   - Queued. Announce adds the path to out, unless it is there already. The version is looked up only when the path
 //     leaves the queue, so many changes of a path cost one announcement.
-//   - Sent. Pump takes a round of paths from the head of the queue (sendbatch.go). Each announcement gets a sequence
+//   - Sent. Pump takes a round of paths from the head of the queue (announceround.go). Each announcement gets a sequence
 //     number, and stays in unacked. If small files must be read for it, a worker reads them and sends the round.
 //   - Acknowledged. The peer has applied or dropped the version, and acked removes it.
 //

@@ -1,6 +1,6 @@
 package session
 
-// This file keeps the contents of small files in memory until they are announced, so that sendbatch.go need not have
+// This file keeps the contents of small files in memory until they are announced, so that announceround.go need not have
 // them read again.
 
 // MaxInlineCache is how many bytes of small files are kept in memory for their announcements.
