@@ -121,7 +121,7 @@ func TestOldVoterPreventsATakeOverUntilItIsUpgraded(t *testing.T) {
 
 func TestRemovedOldVoterAllowsATakeOver(t *testing.T) {
 	client, voter := withOldVoter(t)
-	if _, err := control.Forget(t.Context(), client, voter.replica.Node().String()); err != nil {
+	if _, err := client.Forget(t.Context(), voter.replica.Node().String()); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := client.Locks().TakeOver(t.Context()); err != nil {

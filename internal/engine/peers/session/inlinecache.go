@@ -1,7 +1,7 @@
 package session
 
-// This file keeps the contents of small files in memory until they are announced, so that announceround.go need not have
-// them read again.
+// This file keeps the contents of small files in memory until they are announced, so that announceround.go need not
+// have them read again.
 
 // MaxInlineCache is how many bytes of small files are kept in memory for their announcements.
 const MaxInlineCache = 4 << 20

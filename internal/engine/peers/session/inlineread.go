@@ -10,8 +10,8 @@ import (
 	"resonate/syncproto"
 )
 
-// This file reads the small files that are sent with their announcements (announceround.go). It uses no state of the loop,
-// so a worker can run it.
+// This file reads the small files that are sent with their announcements (announceround.go). It uses no state of the
+// loop, so a worker can run it.
 
 // roundBuffers pools the buffers for the bundled files of a round. A buffer is needed only until the round is encoded.
 var roundBuffers = sync.Pool{New: func() any { return new([]byte) }}
