@@ -160,6 +160,9 @@ func listDevices(c *call) error {
 		list = append(list, l.Describe())
 	}
 	return printList(c, list, "no devices; add one with: resonate devices add NAME\n", func(d control.Device) string {
+		if d.Problem != "" {
+			return fmt.Sprintf("%-16s  %s", d.Name, display.Text(d.Problem))
+		}
 		access := "read-write"
 		if d.Ended {
 			access = "ended"

@@ -41,7 +41,8 @@ type Device struct {
 
 	Dir     string    `json:"dir,omitempty"`
 	Expires time.Time `json:"expires,omitzero"`
-	Ended   bool      `json:"ended,omitempty"` // it has expired, or has lost its directory
+	Ended   bool      `json:"ended,omitempty"`   // it has expired, or has lost its directory
+	Problem string    `json:"problem,omitempty"` // why it admits nobody, and the remedy
 }
 
 // A NewDevice has all that an app needs to log in.

@@ -82,6 +82,9 @@ func (l Login) Dir() string { return filepath.Join(l.State, devicesDir, l.Name) 
 func (l Login) Describe() control.Device {
 	d := control.Device{Name: l.Name, Folder: folder.PlaceOf(l.State), ReadOnly: l.ReadOnly, Made: l.Made}
 	d.Dir, d.Expires, d.Ended = l.Part.Path, l.Expires, l.HasEnded()
+	if l.Made.IsZero() { // read could not decode it
+		d.Problem = fmt.Sprintf("its login in %s is damaged: remove the device, and add it again", l.Dir())
+	}
 	if key, err := ssh.ParsePublicKey(l.Key); err == nil {
 		d.Key = ssh.FingerprintSHA256(key)
 	}

@@ -18,7 +18,7 @@ function Login({ made: { hosts: [host, ...others], port, public: outside, name, 
 
 const lifetimes = { '': 'Until it is removed', '24h': 'For a day', '168h': 'For a week', '720h': 'For 30 days' }
 
-const describe = d => [d.dir && `Only ${visible(d.dir)}`, d.read_only && 'Read-only', !d.ended && (d.key ? 'With a key' : 'With a password'),
+const describe = d => d.problem ?? [d.dir && `Only ${visible(d.dir)}`, d.read_only && 'Read-only', !d.ended && (d.key ? 'With a key' : 'With a password'),
   d.made && `Added ${day(d.made)}`, d.expires && `${d.ended ? 'Ended' : 'Ends'} ${day(d.expires)}`].filter(Boolean).join(' · ')
 
 function AddDevice({ folder, close }) {
