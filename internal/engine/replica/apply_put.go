@@ -182,7 +182,7 @@ func (ap *applier) commitFile(p *placer.Prepared, keep func(placer.Displaced)) e
 	ap.noteOwnWrite(path, p.Content.Disk())
 	use := ap.useOf(path)
 	if use.Bulk = p.InGroup; p.Expect.Kind == merkle.File && ap.at(path).held == nil {
-		use.Previous = editors.Previous{Content: p.Old, Size: p.Expect.Size}
+		use.Previous = editors.Previous{Content: p.Old, Size: p.Expect.Size, MTime: p.Expect.MTime}
 	}
 	replacing := ap.editors.Replacing(path, p.Content.Temp(), p.Entry, use)
 	swapped := ap.mountView.beginSwap(p)

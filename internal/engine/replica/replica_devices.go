@@ -74,7 +74,7 @@ func (h devicesHost) Put(p device.Put) (copyPath string, err error) {
 	}
 	// A program here that has the old file in memory must not save over this one unnoticed, as with a peer's version.
 	use := r.applier.useOf(p.Path)
-	use.Previous = editors.Previous{Content: p.Old.Content, Size: p.Old.Size}
+	use.Previous = editors.Previous{Content: p.Old.Content, Size: p.Old.Size, MTime: p.Old.MTime}
 	swap := r.editors.Replacing(p.Path, p.File, &merkle.Entry{Kind: merkle.File, Content: p.Content}, use)
 	if err = h.moveIn(p.File, to); p.Conflict && err == nil {
 		copyPath = to

@@ -51,6 +51,7 @@ type arrival struct {
 type Previous struct {
 	Content merkle.Hash
 	Size    int64
+	MTime   int64 // 0 if it is not known
 }
 
 // An arrivalState is what is known to have happened to an arrival. The values are stored.
@@ -262,8 +263,11 @@ func (l *List) IsStale(s Save) (madeOn merkle.Hash, stale bool) {
 	}
 	a, synced := l.arrivals[s.Path], l.Tree.Get(s.Path)
 	l.follow(a)
-	isOlderFile := s.Disk.MTime < a.placed // that a user has put there
-	if synced.Size == 0 || s.Disk.Size == 0 || isOlderFile || l.isCreatedAgain(a, s) ||
+	// A file from before the arrival may be a temporary copy of the previous version, unless it is as old as that.
+	predates := s.Disk.MTime < a.placed
+	isPutBack := predates && (a.previous.MTime == 0 || s.Disk.MTime <= a.previous.MTime)
+	isNewFile := l.isCreatedAgain(a, s)
+	if synced.Size == 0 || s.Disk.Size == 0 || isPutBack || isNewFile && l.hasGitRun(s.Path, s.Disk.MTime) ||
 		l.BeginsWith(s.Path, s.Synced()) || l.isNotEdited(s, a.previous) {
 		return madeOn, false
 	}
@@ -273,7 +277,8 @@ func (l *List) IsStale(s Save) (madeOn merkle.Hash, stale bool) {
 	if stale && s.InCopy(s.Content) { // the user has chosen that version
 		return madeOn, false
 	}
-	if !stale && (a.fate == untouched || a.fate == overwritten) {
+	// Access times are no evidence against a file that a user or a build tool has put there: only its text is.
+	if !stale && !predates && !isNewFile && (a.fate == untouched || a.fate == overwritten) {
 		changes := texts.compare()
 		stale = changes.missing() || a.wasRead && !changes.included() && !texts.renewsTime(synced.MTime, s.Disk.MTime)
 	}

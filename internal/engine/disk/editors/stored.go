@@ -56,6 +56,7 @@ func (s *stored) fields(c *wire.Codec) {
 			wire.Array(c, 1, p.Content[:])
 			wire.Fixed(c, 2, &p.Size)
 		})
+		wire.Fixed(c, 14, &a.previous.MTime)
 	})
 	wire.String(c, 4, &s.boot)
 	wire.Strings(c, 5, &s.loaded, maxLoaded+maxAppended)
