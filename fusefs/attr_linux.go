@@ -117,7 +117,8 @@ func (n *node) changeAttributesNow(request *fuse.Context, in *fuse.SetAttrIn, br
 	if in != nil && n.setRemoteAttrs(p, in) {
 		return nil
 	}
-	if brief && n.isRemote() && n.withFile(func(safefs.Ref) error { return nil }) == errNotDownloaded { // and not stale
+	// The last test tells a file that is not downloaded from a stale node.
+	if brief && n.isRemote() && n.withFile(func(safefs.Ref) error { return nil }) == errNotDownloaded {
 		if err := n.m.fetchWait(p).briefly(request, brief); err != nil {
 			return err
 		}
@@ -186,7 +187,8 @@ func (s *server) GetXAttr(_ <-chan struct{}, in *fuse.InHeader, name string, des
 	size, err := n.readXattrs(
 		func(ref safefs.Ref) (int, error) { return ref.GetXattr(name, dest) },
 		func(remote *RemoteFile) (int, error) { return remote.getXattr(name, dest) })
-	if err == unix.EOPNOTSUPP && (name == accessACL || name == defaultACL) { // else the kernel refuses all access
+	// With EOPNOTSUPP for an ACL, the kernel would refuse all access.
+	if err == unix.EOPNOTSUPP && (name == accessACL || name == defaultACL) {
 		err = unix.ENODATA
 	}
 	return sized(size, err)

@@ -124,7 +124,8 @@ func (d directory) expectedFiles() (names []string) {
 	defer cancel()
 	for name, kind := range d.m.o.Folder.ExpectedIn(d.at) {
 		if kind == ExpectedOther && ctx.Err() == nil {
-			_ = d.m.o.Folder.AwaitExpected(ctx, d.pathOf(name)) // else it is listed when it is there
+			// After a failure, the entry is listed only once it has arrived.
+			_ = d.m.o.Folder.AwaitExpected(ctx, d.pathOf(name))
 		}
 	}
 	for name, kind := range d.m.o.Folder.ExpectedIn(d.at) {

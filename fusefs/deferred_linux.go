@@ -25,9 +25,9 @@ import (
 //  4. The request comes again, and now waits without a limit, because the kernel retries only once.
 
 const (
-	// lockedWait is how long a request waits for a transfer while its directory is locked.
+	// lockedWait is how long a request waits for a transfer while the kernel has locked its directory.
 	lockedWait = time.Second
-	// repeatTime is how long the kernel may take to repeat a request.
+	// repeatTime is how long the kernel may take to send a request again that was answered with ESTALE.
 	repeatTime = 5 * time.Second
 )
 

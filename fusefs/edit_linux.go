@@ -191,7 +191,7 @@ func (n *node) switchTo(ref safefs.Ref, is identity) bool {
 	readable := n.file.isReadable()
 	n.file.release()
 	if n.file = newFile(ref, false); readable {
-		_ = n.file.makeReadable() // else reads fail with EBADF
+		_ = n.file.makeReadable() // if this fails, reads fail with EBADF
 	}
 	return true
 }

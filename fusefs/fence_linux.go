@@ -28,7 +28,7 @@ type fenced struct {
 	broken  bool           // the lock was lost
 }
 
-// section returns the hold as a Section; nil if it is none.
+// section returns the cluster's lock of the file as a Section, if it carries a program's lock, and otherwise nil.
 func (w *writeState) section() Section {
 	hold, _ := w.held()
 	s, _ := hold.(Section)
@@ -157,7 +157,8 @@ func (w *writeState) add(n *node, names []string, paths ...string) error {
 			check = slices.Collect(maps.Keys(w.written))
 		}
 	}
-	if w.names = append(w.names, names...); len(w.names) > 2*manyWritten { // the earlier ones have long been sent
+	// The list is bounded. The changes of its oldest names have long been sent to the peers.
+	if w.names = append(w.names, names...); len(w.names) > 2*manyWritten {
 		w.names = slices.Delete(w.names, 0, manyWritten)
 	}
 	w.mu.Unlock()

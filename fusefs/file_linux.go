@@ -21,7 +21,7 @@ type file struct {
 	download *download // nil: all of the content is here
 
 	mu       sync.Mutex
-	readable bool       // else ref is opened with O_PATH
+	readable bool       // false: ref is opened with O_PATH
 	writer   safefs.Ref // NoRef: closed
 	writing  int        // changes that use writer
 	keeps    bool       // the mode allows no new writer, so this one stays while a handle may write
@@ -143,7 +143,7 @@ func (f *file) chmod(perm uint32, written bool) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.keeps = written && perm&unix.S_IWUSR == 0; f.keeps && f.writer == safefs.NoRef {
-		f.writer, _ = f.ref.Reopen(unix.O_WRONLY) // else the next write reports it
+		f.writer, _ = f.ref.Reopen(unix.O_WRONLY) // the next write reports a failure
 	}
 	return f.ref.Chmod(perm)
 }

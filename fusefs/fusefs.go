@@ -2,7 +2,7 @@
 // it changes the first byte. In the plain folder, resonate sees a write only afterwards, so two machines can conflict.
 //
 // The plain folder is the mount's backing directory. The mount stores no content: it reads and writes the files there,
-// and gets its locks from a Folder, which the replica implements. The replica calls back through a View.
+// and gets its locks from a Folder, which node.MountedFolder implements. The replica calls back through a View.
 //
 // These terms are used throughout:
 //

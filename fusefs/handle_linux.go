@@ -18,7 +18,9 @@ import (
 	"resonate/pkg/fs/safefs"
 )
 
-// This file opens, reads, flushes, syncs and closes files. Writes are in write_linux.go.
+// This file opens, reads, flushes, syncs and closes files. Opening a file for writing takes no lock: the first write
+// does (write_linux.go). The exceptions are an open with O_TRUNC (rewrite_linux.go), and one that creates a file
+// (names_linux.go).
 
 // A handle is a file that a program has open.
 type handle struct {
@@ -263,7 +265,7 @@ func (h *handle) release() {
 	n := h.n
 	h.endRewrite()
 	if own := func(l rangeLock) bool { return l.by == h.number }; n.hasLock(own) {
-		_ = n.finishRewritesUnder(h.asOpener()) // else each is tried again when it is closed
+		_ = n.finishRewritesUnder(h.asOpener()) // a rewrite that fails is retried when its file is closed
 		n.unlockAll(own)
 	}
 	n.m.handles.remove(h)

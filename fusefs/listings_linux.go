@@ -67,7 +67,7 @@ func (s *server) readDir(in *fuse.ReadIn, add func(fuse.DirEntry, *fuse.EntryOut
 			if e.Off > dotDotOffset {
 				if child, err = d.lookup(e.Name, &found); err == unix.ENOENT {
 					continue
-				} else if err == nil { // else the directory may be read, and not searched
+				} else if err == nil { // the lookup fails in a directory that may be read but not searched
 					e.Ino, e.Mode = child.number, child.kind
 				}
 			}

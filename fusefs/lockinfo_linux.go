@@ -26,7 +26,8 @@ import (
 // machines to the end of the queue, and a program whose locks all last just that long would always come first.
 const declareAfter = 150 * time.Millisecond
 
-// publishedLock is the part of a writeState that tracks the declaration of its locks. writeState.mu guards it.
+// publishedLock is the part of a writeState that tracks whether the programs' locks on the file have been declared,
+// that is, shown to the other machines with their user and program. writeState.mu guards it.
 type publishedLock struct {
 	timer     *time.Timer
 	pending   bool   // the timer runs, or declare does
@@ -35,7 +36,8 @@ type publishedLock struct {
 	exclusive bool   // the locks are not to be shared
 }
 
-// noteLocks schedules a declaration if the file's locks need one. It is called whenever they or their hold change.
+// noteLocks schedules declare if the other machines have yet to be shown the file's locks. It is called whenever they
+// or their hold change.
 func (w *writeState) noteLocks(held rangeLocks) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -81,7 +83,7 @@ func (w *writeState) stopDeclaring() {
 	}
 }
 
-// declare declares the oldest lock of the file.
+// declare shows the oldest lock of the file to the other machines.
 func (w *writeState) declare() {
 	l, ok := w.oldestLock()
 	if ok {

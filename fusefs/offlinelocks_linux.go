@@ -61,11 +61,12 @@ func (w *writeState) keepPrivate(hold PathLock) error {
 	return nil
 }
 
-// confirmStep is the interval at which the cluster's lock of a withheld new file is requested.
+// confirmStep is the interval at which the cluster's lock is requested for a new file that was locked offline, and is
+// kept from the peers meanwhile.
 const confirmStep = 250 * time.Millisecond
 
-// confirmPrivate requests the cluster's lock of a withheld new file, and schedules itself again while there is no
-// majority.
+// confirmPrivate requests the cluster's lock of a new file that is kept from the peers, and schedules itself again
+// while there is no majority.
 func (w *writeState) confirmPrivate() {
 	w.n.mu.Lock()
 	ended := w.n.writes != w

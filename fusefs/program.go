@@ -40,8 +40,8 @@ type Section interface {
 	// valid.
 	OutlastSilence(ctx context.Context) bool
 
-	// KeepPrivate withholds a new file that is locked without a majority. It returns ErrCutOff if a peer may have got
-	// the file since it was created.
+	// KeepPrivate keeps from the peers a new file that is locked without a majority. It returns ErrCutOff if a peer may
+	// have got the file since it was created.
 	KeepPrivate(created time.Time) error
 	// CheckWritable returns ErrCutOff if not even the shared memory of a database may be changed without a majority.
 	CheckWritable() error

@@ -288,7 +288,8 @@ func (h *handle) openedAs(inode uint64, out *fuse.OpenOut) {
 	if edited == 0 && n.inodes.count.Load() == 0 {
 		return
 	}
-	earlier := inode != h.inodeNow() // else it may have become an earlier one since, and h is one of its readers
+	// If inode is h's own, it may still have become an earlier one since, but h is then one of its readers.
+	earlier := inode != h.inodeNow()
 	if earlier {
 		n.awaitOldReaders(inode)
 		out.OpenFlags &^= fuse.FOPEN_KEEP_CACHE

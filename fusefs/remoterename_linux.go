@@ -26,7 +26,7 @@ type renaming struct {
 	via      string // a free name for an exchange; "": it is none
 }
 
-// exchangeName returns a free name for an exchange, or "" if the mount needs none.
+// exchangeName returns a free name for an atomic exchange of two files, or "" if the mount needs none.
 func (m *Mount) exchangeName(flags uint32) string {
 	if !m.mayHaveRemote() || flags&unix.RENAME_EXCHANGE == 0 {
 		return ""

@@ -64,7 +64,7 @@ func (n *node) openByName(flags int, st *unix.Statx_t) (ref safefs.Ref, err erro
 	})
 	switch {
 	case err == unix.ENOENT && n.m.o.Lazy && n.kind == unix.S_IFREG:
-		return safefs.NoRef, errNotDownloaded // or deleted: the caller finds out
+		return safefs.NoRef, errNotDownloaded // the caller finds out if it was deleted instead
 	case err == unix.ENOENT, err == unix.ELOOP, err == unix.ENXIO:
 		return safefs.NoRef, n.m.stale.note(name)
 	case err != nil:

@@ -76,7 +76,7 @@ type output struct {
 	wake  atomic.Pointer[func()] // see Users.Rewrites
 }
 
-// left returns how much longer the output is withheld.
+// left returns how much longer the output is kept from the peers.
 func (o *output) left() time.Duration {
 	earned := time.Duration(min(o.bytes.Load()/rewriteRate, int64(maxRewriteTime/time.Second))) * time.Second
 	return min(time.Duration(o.last.Load())+rewritePause, rewriteTime+earned, maxRewriteTime) - time.Since(o.since)

@@ -64,7 +64,9 @@ func keyOf(st *unix.Statx_t) (key uint64, real shownAttrs) {
 	real = shownAttrs{
 		Number: st.Ino, Size: st.Size, Blocks: st.Blocks, MTime: nanoseconds(st.Mtime), CTime: nanoseconds(st.Ctime), Mode: uint32(st.Mode),
 	}
-	if isRemote(st) { // with the mtime, a new file differs from one that has been renamed away
+	// The number includes the mtime, so that a new file gets another number than one that was renamed away from its
+	// path.
+	if isRemote(st) {
 		real.Number = hashedNumber(shownHash("", st.Ino, uint64(real.MTime)))
 		return st.Ino, real
 	}

@@ -69,7 +69,7 @@ type Users interface {
 // Locked is a file that a program has locked, or a part of it.
 type Locked struct {
 	Path      string
-	Program   string // and its process
+	Program   string // the program and its process
 	User      string
 	Exclusive bool
 	Since     time.Time

@@ -19,7 +19,8 @@ import (
 )
 
 // This file changes the content of files under the cluster's lock. Taking the lock for each write would be slow, and
-// keeping it until the close would block other machines. So all local users of a file share one writeState:
+// keeping it until the close would block other machines. Only after O_TRUNC is it kept from the first change until the
+// close (rewrite_linux.go). All local users of a file share one writeState:
 //
 //   - begin adds a user: a running change, or the programs' locks. The first user acquires the hold, and later users
 //     replace it if it has become invalid or is too weak. node.acquiring lets only one of them do so at a time.
@@ -37,7 +38,7 @@ const (
 	absentWait = 10 * time.Second
 )
 
-// A writeState is the hold on one file, which all local writers and lock holders share.
+// A writeState is the cluster's lock (the hold) on one file, which all local writers and lock holders share.
 type writeState struct {
 	n      *node
 	since  time.Time
@@ -64,7 +65,7 @@ func newWriteState(n *node, hold PathLock, path string) *writeState {
 	return w
 }
 
-// held returns the current hold, and the path that it is for.
+// held returns the cluster's lock that w has now, and the path that it is for.
 func (w *writeState) held() (PathLock, string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -170,7 +171,7 @@ func (m *Mount) waitingToWrite(request context.Context, flags uint32) (context.C
 	return lockWaitContext(request, min(m.o.WriteWait, tryWait))
 }
 
-// A need says what a user of a file needs of its hold.
+// A need says what a user of a file needs of the cluster's lock on it.
 type need struct {
 	// guaranteed requires a real lock, even while locks are unavailable.
 	guaranteed bool

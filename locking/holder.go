@@ -220,7 +220,8 @@ func (h *Holder) Check(now time.Duration, s Scope, token Token) bool {
 	return h.continues(s, token, func(k *holding) bool { return h.valid(k, now) })
 }
 
-// continues reports whether this node has a claim that covers s, continues token, and satisfies ok.
+// continues reports whether this node has a claim that covers s and satisfies ok, and that was granted with token or
+// has replaced the claim that was.
 func (h *Holder) continues(s Scope, token Token, ok func(*holding) bool) bool {
 	// Try the dedicated claim first, which saves a search among possibly thousands.
 	if u := h.uses[s]; u != nil && u.dedicated != nil && u.dedicated.continuesToken(token) && ok(u.dedicated) {

@@ -204,7 +204,7 @@ func (d *Service) handleQuery(id locking.NodeID, content []byte) error {
 	}
 	ctx, cancel := context.WithTimeout(d.ctx, commitTimeout)
 	defer cancel()
-	if a, err := d.ownClaims(ctx, rest); err == nil { // otherwise the member gives up, or asks another leader
+	if a, err := d.ownClaims(ctx, rest); err == nil { // Without an answer, the member gives up, or asks another leader.
 		d.answerTo(id, number, a)
 	}
 	return nil

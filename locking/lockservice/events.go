@@ -60,7 +60,7 @@ func (d *Service) granted(e locking.Event) {
 	d.answered(e.Request, RequestUpdate{Grant: e.Result.Grant})
 }
 
-// answered delivers the outcome of a claim to its waiter.
+// answered delivers the outcome of a request for a lock to its waiter.
 func (d *Service) answered(id locking.RequestID, o RequestUpdate) {
 	d.mu.Lock()
 	w := d.waiters[id]
@@ -94,7 +94,7 @@ func (d *Service) lost(e locking.Event) {
 	delete(d.waiters, e.Request)
 	closed := d.closed
 	d.mu.Unlock()
-	if !closed { // otherwise ReleaseAll reports it
+	if !closed { // once the service is closed, ReleaseAll reports it
 		n := LockEvent{Holding: e.Holding, What: NoteEnded, Cause: e.Cause, By: e.By}
 		if n.Cause == locking.Closed { // the table has started a new generation
 			n.Cause = locking.Expired

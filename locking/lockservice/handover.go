@@ -234,7 +234,7 @@ func (d *Service) offered(id locking.NodeID, offer quorum.Copy) {
 	}
 }
 
-// offerStored notes that a node has stored an offer.
+// offerStored notes that a node has stored this node's offer of the vote.
 func (d *Service) offerStored(id locking.NodeID, content []byte) error {
 	if len(content) != len(quorum.LogID{}) {
 		return fmt.Errorf("ID of an offer of %d bytes: %w", len(content), locking.ErrFormat)

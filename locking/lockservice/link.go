@@ -40,10 +40,11 @@ type link struct {
 	epoch     uint64      // this node's session epoch as last sent; guarded by the lock service's mutex
 
 	// These are also guarded by the lock service's mutex.
-	copied    quorum.Copy      // the latest copy of the table that was sent, without its state
-	stored    quorum.LogID     // the latest offer of the vote that the member has stored
-	vouches   []locking.NodeID // the nodes in its last frameVouch
-	nextOffer time.Duration    // the earliest time at which passVote may offer it the vote again
+	copied quorum.Copy  // the latest copy of the table that was sent, without its state
+	stored quorum.LogID // the latest offer of the vote that the member has stored
+	// The member has last said that this node, if restored, need not wait for these nodes (frameVouch).
+	vouches   []locking.NodeID
+	nextOffer time.Duration // the earliest time at which passVote may offer it the vote again
 }
 
 // memberState is the state that a node announces about itself.
@@ -297,7 +298,7 @@ func (d *Service) handleMessage(id locking.NodeID, content []byte) error {
 			d.lastIndex = max(d.lastIndex, a.Index)
 		}
 		d.toHolder(now, m)
-	} // otherwise the sender is mistaken about who leads
+	} // in any other case, the sender is mistaken about who leads
 	return nil
 }
 
@@ -310,7 +311,7 @@ func (d *Service) toServer(now time.Duration, id locking.NodeID, m locking.Messa
 		d.server.Receive(now, id, m)
 		return
 	}
-	if len(d.deferred) < maxDeferred { // otherwise the holder resends it
+	if len(d.deferred) < maxDeferred { // the holder resends a request that is dropped here
 		d.deferred = append(d.deferred, request{id, m})
 	}
 	d.share()

@@ -329,7 +329,7 @@ func (d *Service) post(now time.Duration, messages []locking.Envelope) (own bool
 		}
 		own = d.deliver(now, l) || own
 	}
-	if len(d.unverified) > 0 && trySend(d.toVerify, d.unverified) { // otherwise they go with the next check
+	if len(d.unverified) > 0 && trySend(d.toVerify, d.unverified) { // those that cannot be sent go with the next check
 		d.unverified = nil
 	}
 	return own

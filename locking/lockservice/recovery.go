@@ -114,7 +114,8 @@ func (l *link) allowsRecovery(restored quorum.TableState) bool {
 	return l.announced.Node != "" && !quorum.Awaits(restored, l.announced.TableState)
 }
 
-// maxVouches bounds the nodes in a frameVouch.
+// maxVouches bounds the node IDs in a frameVouch, by which a member tells a node that was restored from a backup which
+// other members it need not wait for.
 const maxVouches = 1024
 
 // helpRestored sends each restored node this node's copy of the table, and the other peers that it need not wait for.

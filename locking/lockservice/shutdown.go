@@ -92,7 +92,7 @@ func (d *Service) releaseWithVersions() {
 	}
 }
 
-// close closes the session, and reports the claims that end with it.
+// close closes this node's session with the lock table, and reports the claims that end with it.
 func (d *Service) close() {
 	now := d.now()
 	d.mu.Lock()

@@ -171,7 +171,7 @@ func (d *Service) Cancel(id locking.RequestID) bool {
 	return true
 }
 
-// A waiter waits for the outcome of a claim.
+// A waiter waits for the outcome of a request for a lock.
 type waiter struct {
 	notify        func(RequestUpdate) // for Ask
 	got           chan RequestUpdate  // for Lock; capacity 1
@@ -313,7 +313,8 @@ func (d *Service) begin(c *locking.Acquire, named bool) (locking.RequestID, *wai
 func (d *Service) giveUp(id locking.RequestID, named bool) {
 	now := d.now()
 	d.mu.Lock()
-	if _, held := d.holder.Holding(id); !named || !held { // otherwise an earlier request may wait for the lock's end
+	// If a named lock is held, an earlier request may be waiting for its end.
+	if _, held := d.holder.Holding(id); !named || !held {
 		delete(d.waiters, id)
 	}
 	d.cancelRequest(now, id, named)

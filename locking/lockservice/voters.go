@@ -26,7 +26,8 @@ func (d *Service) Voters() (reached []locking.NodeID, all int) {
 			continue
 		}
 		reached = append(reached, v.Node)
-		if l := d.links[v.Node]; l != nil && len(s.Voters) == 0 { // a client learns the number from the voters
+		// A node that does not vote learns the number of voters from their announcements.
+		if l := d.links[v.Node]; l != nil && len(s.Voters) == 0 {
 			all = max(all, int(min(l.announced.Voters, maxVoters)))
 		}
 	}

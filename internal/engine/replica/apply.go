@@ -19,9 +19,13 @@ import (
 //	prepare  The change on disk, a put, is described to package placer, which logs its intent (apply_put.go).
 //	flush    The content and the intent become durable, usually in the background (apply_durable.go).
 //	         The version then starts again at verify.
-//	commit   The placer swaps the file in, and the record is updated. The old file, now displaced, goes to
+//	swap     The placer swaps the file in, and the record is updated. The old file, now displaced, goes to
 //	         the history or becomes a conflict copy.
-//	finish   The entry enters the tree.
+//	commit   The entry enters the tree (finish).
+//
+// In docs/architecture.md, the first four steps are called Swap, and the last one Commit. In the names of functions
+// such as commitPut, to commit a put means to swap it in. The index is not written in any of these steps: at the end of
+// a turn, catalog.CommitWhenDue writes the changed entries and records of many versions together.
 //
 // If a step fails or has to wait, the version stays queued, and apply_failed.go decides when it is retried.
 //
@@ -78,8 +82,8 @@ func (ap *applier) putOf(in *incoming, e *merkle.Entry, over *change) (placer.Pu
 	return put, err
 }
 
-// applyPut prepares, commits and finishes the put of an incoming version. loser is the entry for the conflict copy of
-// the displaced file, or nil. The results are those of apply.
+// applyPut prepares the put of an incoming version, swaps it in, and enters the version in the tree. loser is the entry
+// for the conflict copy of the displaced file, or nil. The results are those of apply.
 func (ap *applier) applyPut(in *incoming, put placer.Put, loser *merkle.Entry, flush flushFunc) (done bool, err error) {
 	if put.Action() == placer.RemoveDir && put.Entry.Live() && ap.hasLive(in.path) {
 		return ap.applyOverLiveDir(in, put.Entry, flush)
@@ -104,7 +108,7 @@ func (ap *applier) applyPut(in *incoming, put placer.Put, loser *merkle.Entry, f
 	return true, nil
 }
 
-// commitVersion commits the prepared put of an incoming version. The displaced file becomes a conflict copy if the put
+// commitVersion swaps in the prepared put of an incoming version. The displaced file becomes a conflict copy if the put
 // names one, and otherwise goes to the history.
 func (ap *applier) commitVersion(in *incoming, p *placer.Prepared, loser *merkle.Entry) error {
 	if err := ap.dismissJournals(p); err != nil {

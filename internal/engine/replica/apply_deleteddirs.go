@@ -58,7 +58,7 @@ func (ap *applier) finishDirs(now time.Time) {
 
 // compareWithPeers starts a comparison with each peer whose tree differs, unless one was made already. It reports
 // whether any comparison is running. A pending deletion waits for those, because a peer may have the entry of an
-// implied directory.
+// implied directory, which exists only for the sake of a path in it.
 func (ap *applier) compareWithPeers() bool {
 	for _, p := range ap.peers {
 		if p.Root != ap.tree.Root().State {

@@ -176,7 +176,8 @@ func (ap *applier) prepareParents(path string, e *merkle.Entry, came time.Time) 
 		return waitFor(dir)
 	}
 	parent := ap.tree.Get(dir)
-	if !parent.Live() { // not announced, or deleted meanwhile: it is implied
+	// The parent is not announced, or was deleted meanwhile, so it exists only for the sake of path.
+	if !parent.Live() {
 		if err := ap.prepareParents(dir, e, came); err != nil {
 			return err
 		}

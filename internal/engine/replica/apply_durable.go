@@ -19,7 +19,7 @@ import (
 // the background.
 type flushFunc func(c *placer.Content) (done bool, err error)
 
-// flushNow is a flushFunc that blocks until the flush has ended.
+// flushNow is a flushFunc that blocks until the flush to disk has ended.
 func (ap *applier) flushNow(c *placer.Content) (done bool, err error) {
 	err = ap.flusher.Now(c.ToFlush()...)
 	return err == nil, err

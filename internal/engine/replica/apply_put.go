@@ -17,7 +17,7 @@ import (
 )
 
 // A put is the change of one path on disk, which package placer carries out. This file tells the placer what to expect
-// at the path, and records the result: the steps prepare and commit of apply.go. Uploads, merges and repairs use puts
+// at the path, and records the result: the steps prepare and swap of apply.go. Uploads, merges and repairs use puts
 // too.
 
 // newPut returns the put that changes path to e. content is the new file, and may be nil. The put expects the recorded

@@ -83,7 +83,8 @@ func (ap *applier) retryUnstorable() {
 		ap.paths.unmarkAll(vacated)
 	}
 	for _, path := range ap.paths.sorted(becomingStorable) {
-		if len(ap.at(path).incoming) == 0 { // else it waits for the queued versions, which may change nothing
+		// A path with queued versions stays marked, because those may change nothing.
+		if len(ap.at(path).incoming) == 0 {
 			ap.paths.unmark(path, becomingStorable)
 			ap.backlog.fetchAbsent(path)
 		}

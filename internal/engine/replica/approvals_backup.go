@@ -14,8 +14,8 @@ import (
 
 // This file keeps a restored backup from rolling back the other machines. The folder and the index each store a
 // generation number. If one of them has an older number than expected, package backupguard records a mismatch, and
-// local changes are then judged as possible old copies. This file decides when the generation is checked, and when the
-// mismatch ends. approvals.go explains holds.
+// local changes are then judged as possible old copies: outdated files that the backup has brought back. This file
+// decides when the generation is checked, and when the mismatch ends. approvals.go explains holds.
 
 // generationCheck records when the folder's generation was last checked, so that watchForRestore reads it at most once
 // in a turn.

@@ -18,17 +18,17 @@ import (
 // succeeds although the data are lost, and reads succeed while the data are still in the page cache. Later the file
 // would have other content, and that would be published as an edit. So:
 //
-//  1. When the sync before a commit to the index fails, all files of that commit become suspect. So do those of
-//     later commits, up to and including the first one whose sync succeeds.
+//  1. When the sync before a commit to the index fails, all files of that commit become suspect: they may be damaged.
+//     So do those of later commits, up to and including the first one whose sync succeeds.
 //  2. After that sync, a worker reads the suspect files from the disk itself.
 //  3. A file that differs from its synced entry is held as damaged. Its synced content is restored, from memory if
 //     it is still there, and otherwise from a peer.
 
-// rereadState is the progress of that recovery. The suspect files are in ledger.reread.
+// rereadState is the progress of that recovery. The files that may be damaged are in ledger.reread.
 type rereadState struct {
 	// unsynced is true if a sync has failed, and no commit has succeeded since.
 	unsynced bool
-	// reading is true while a worker reads the suspect files.
+	// reading is true while a worker reads the files that may be damaged.
 	reading bool
 }
 
@@ -63,7 +63,7 @@ func (av *approvals) synced(err error, changes []index.Change) {
 	}
 }
 
-// rereadSuspects reads the suspect files on a worker, and passes each result to checkReread on the loop.
+// rereadSuspects reads the files that may be damaged on a worker, and passes each result to checkReread on the loop.
 func (av *approvals) rereadSuspects() {
 	d := &av.rereads
 	if d.reading || av.reread.Len(reread.FailedSync) == 0 {
@@ -105,8 +105,9 @@ func (av *approvals) trust(path string) {
 	av.markChanged(path)
 }
 
-// checkReread handles a suspect file that was read from the disk. It trusts an intact file, and restores a damaged one.
-// A file that a program or a peer has changed during the read stays suspect, and is read again after the next commit.
+// checkReread handles a possibly damaged file that was read from the disk. It trusts an intact file, and restores a
+// damaged one. A file that a program or a peer has changed during the read stays suspect, and is read again after the
+// next commit.
 func (av *approvals) checkReread(it *check.Reread) {
 	rec := av.catalog.Record(it.Path)
 	switch {

@@ -31,8 +31,8 @@ func (av *approvals) holdChange(c *change, why hold.Hold) *heldChange {
 	return h
 }
 
-// isBack reports whether c puts back the synced content of a path whose change h is held as a burst or an old copy. The
-// hold is then no longer needed.
+// isBack reports whether c puts back the synced content of a path whose change h is held as part of a burst, or as an
+// outdated file from a backup. The hold is then no longer needed.
 func (av *approvals) isBack(h *heldChange, c *change) bool {
 	mine := av.tree.Get(c.path)
 	return (h.ofBurst() || h.ofCopy()) && c.attrs != nil && mine.Live() && c.attrs.Kind == mine.Kind && !av.isDestructive(c)
@@ -184,7 +184,7 @@ func (av *approvals) staysHeldDuringUndo(h *heldChange, c *change) bool {
 }
 
 // leaveToUser ends the hold of a path and leaves the local file as it is: it cancels any restore of the synced version,
-// and the file is no longer suspect.
+// and the file no longer counts as damaged.
 func (av *approvals) leaveToUser(path string) {
 	av.dropHold(path)
 	av.backlog.withdraw(path)

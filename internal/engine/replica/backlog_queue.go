@@ -24,7 +24,8 @@ func (bl *backlog) enqueue(in *incoming) {
 	in.aboveHorizon = !bl.catalog.Horizon().Covers(in.theirs.Version.Vector)
 	in.receivedAt = time.Now()
 	bl.closeToOpen.Touch(in.path)
-	// The implied directory waits for its lock, and may no longer need to be published.
+	// The directory was created only for a path in it. Its change waits for its lock, and may no longer need to be
+	// published.
 	if c := bl.at(in.path).change; c != nil && c.cause == reconcile.Implied {
 		bl.paths.setChange(in.path, nil)
 		bl.paths.mark(in.path, deletePending)

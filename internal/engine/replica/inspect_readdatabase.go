@@ -18,7 +18,8 @@ import (
 func (ip *inspector) wasOnlyRead(path string) bool {
 	database := appfiles.Named(path).Root
 	log, mine := appfiles.Log(database), ip.tree.Get(database)
-	waits := func(file string) bool { return ip.isWaiting(file) && ip.at(file).is(inbound) } // and not for a rename
+	// Only a wait for an incoming version counts, and not one for a rename.
+	waits := func(file string) bool { return ip.isWaiting(file) && ip.at(file).is(inbound) }
 	if path != database && path != log || !ip.at(path).is(inbound) || !waits(database) && !waits(log) {
 		return false
 	}

@@ -41,7 +41,8 @@ type targetPath struct {
 	replaced int  // versions whose fetch had begun, and that a newer one has replaced
 }
 
-// maxReplaced is how often a path's download may be superseded by a newer version before the pass gives the path up.
+// maxReplaced is how often a path's download may be superseded by a newer version before a pass, one run of "resonate
+// sync", gives the path up.
 const maxReplaced = 5
 
 // PassTarget returns the target of a pass with the peer that has this ID.

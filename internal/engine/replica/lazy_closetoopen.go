@@ -26,8 +26,8 @@ type Expected struct {
 	Replaces bool
 }
 
-// show starts to track expected versions, and asks the peers for notices. The loop calls changed with the paths whose
-// expected version has changed.
+// show starts to track expected versions, and asks the peers for advance notice of their changes. The loop calls
+// changed with the paths whose expected version has changed.
 func (x Expectations) show(changed func(paths []string)) {
 	lz := x.lz
 	lz.loop.Post(func() {

@@ -37,7 +37,8 @@ func (lz *lazyFiles) takeEntries(covers func(string) bool) {
 		if !covers(path) || p.is(unpublished) || lz.closeToOpen.At(path) == nil {
 			continue
 		}
-		if now.Sub(p.first().receivedAt) >= takeEntryAfter || lz.backlog.isMetered(path) { // else it may be here soon
+		// A version that has only just arrived may have its content here soon.
+		if now.Sub(p.first().receivedAt) >= takeEntryAfter || lz.backlog.isMetered(path) {
 			paths = append(paths, path)
 		}
 	}

@@ -125,7 +125,7 @@ func (h partialHost) Missing(path string) *merkle.Attributes {
 }
 
 // Fits reports whether a file that a program reads is to be stored here. It must fit the disk, and must be pinned or
-// fit the cache. A stand-in (mountview_previous.go) is never stored.
+// fit the cache. A previous version that is read in place of the current one (mountview_previous.go) is never stored.
 func (h partialHost) Fits(ctx context.Context, path string, size int64) bool {
 	lz := h.lz
 	var pinned, standsIn bool

@@ -50,7 +50,8 @@ func (lz *lazyFiles) ShortenElsewhere(ctx context.Context, path string, size int
 	if e == nil {
 		return err
 	}
-	defer lz.loop.Post(func() { lz.temps.RemoveOrRetry("ondemand.remove", temp) }) // unless it is in place
+	// The temporary file is removed, unless it has been renamed into place.
+	defer lz.loop.Post(func() { lz.temps.RemoveOrRetry("ondemand.remove", temp) })
 	f, err := lz.root.Create("fetch.create", temp, 0o600)
 	if err != nil {
 		return err

@@ -55,7 +55,7 @@ func (h *heldChange) staysHeld() bool { return h.fact() == reconcile.HeldLocal }
 // folder.
 func (h *heldChange) awaitsPeer() bool { return h.staysHeld() && h.Reason == index.HeldOldState }
 
-// dropHold forgets the hold of a path, here and in the index.
+// dropHold forgets that the change of a path is held back from publishing, here and in the index.
 func (ld *ledger) dropHold(path string) {
 	if ld.at(path).is(onHold | onHoldBefore) {
 		ld.paths.setHeld(path, nil)

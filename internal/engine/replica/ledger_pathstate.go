@@ -70,7 +70,7 @@ const (
 	badRules pathFlag = 1 << (pathview.FlagCount + iota) // the path is a rule file that cannot be used
 
 	// Local changes.
-	provisional  // the change is a stand-in: see change.provisional
+	provisional  // the change is a placeholder: see change.provisional
 	beingRebased // the change is being combined with a peer's concurrent version
 	approved     // the next change that is found here is exempt from the burst check
 	onHoldBefore // the last run held a change here, and this run has not found it again yet

@@ -39,7 +39,7 @@ func (s sharedMemoryEntries) retire(ld *ledger) {
 		if ld.o.Mode == Receive || !(isOwn && appfiles.IsSharedMemory(ld.root.OpenFile, path) || isOrphanedSharedMemory(ld, path)) {
 			continue
 		}
-		if op, err := ld.begin(merkle.Token{}); err == nil { // else the next scan notes it again
+		if op, err := ld.begin(merkle.Token{}); err == nil { // after a failure, the next scan notes it again
 			ld.dropDisk(path)
 			op.commit(newVersion{path: path, entry: op.deletion(e)})
 		}
@@ -59,6 +59,7 @@ func isOrphanedSharedMemory(ld *ledger, path string) bool {
 	}
 	wasHere := !db.Live() && db.Version.Author == ld.self || appfiles.IsDatabaseSize(ld.catalog.CurrentDisk(database).Size)
 	rec := ld.catalog.Record(path)
-	wasIgnored := rec == nil || rec.Ignored || rec.Disk().Kind == 0 // else its deletion is an ordinary one
+	// The deletion of a file that was synced here is an ordinary one.
+	wasIgnored := rec == nil || rec.Ignored || rec.Disk().Kind == 0
 	return wasHere && wasIgnored && ld.folder.DiskAt(database).Kind == 0 && ld.folder.DiskAt(path).Kind == 0
 }

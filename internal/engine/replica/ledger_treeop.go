@@ -22,7 +22,7 @@ type treeOp struct {
 	seq          uint64        // for a peer's operation: the number to acknowledge
 	flushed      *index.Intent // for a peer's operation: its intent, if that is already durable
 
-	horizon   *merkle.Vector      // the horizon of the node that made the move; nil: not known
+	horizon   *merkle.Vector      // what the mover knew all members to have seen; nil: not known
 	rescanned bool                // the watcher will ask for a scan of the target, and not report each file
 	noted     bool                // it is a move that leaves a reconcile.MoveNote in the tree
 	succeeded bool                // a new entry has taken over the moved directory's old name: see package moves

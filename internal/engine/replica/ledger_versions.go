@@ -45,8 +45,8 @@ func (ld *ledger) beginMove(from string, token merkle.Token) (operation, error) 
 	return o, err
 }
 
-// version returns e with its gaps, and with the flag Locked if the operation has it. e may be nil. It must be called
-// before e is written to an intent.
+// version returns e with its gaps, the earlier stamps that it must not claim to have seen, and with the flag Locked if
+// the operation has it. e may be nil. It must be called before e is written to an intent.
 func (o operation) version(e *merkle.Entry, from lostversions.Source) *merkle.Entry {
 	if o.locked && e.Live() {
 		v := e.Version
@@ -85,7 +85,9 @@ type newVersion struct {
 	data   []byte        // the content of a small file, or nil
 }
 
-// commit makes v the synced version of its path, keeps its merge bases, and audits and announces it.
+// commit makes v the synced version of its path, keeps its merge bases, and audits it. Unless the operation is silent,
+// setSynced queues the announcement, which sessions.EndTurn sends. The index is written later in the turn, or in a
+// later one.
 func (o operation) commit(v newVersion) {
 	ld := o.ld
 	o.entered()

@@ -58,7 +58,8 @@ func (mv *mountView) endDemand(path string, err error) {
 		}
 		return
 	}
-	mv.paths.dropSeekers(path, func(p *peer) bool { return mv.lazy[p.ID] }) // else two lazy nodes would keep asking each other
+	// Lazy peers are dropped, because two lazy nodes would keep asking each other.
+	mv.paths.dropSeekers(path, func(p *peer) bool { return mv.lazy[p.ID] })
 	if mv.search.lost.IsLost(path, mv.tree.Get(path)) {
 		return
 	}

@@ -36,8 +36,8 @@ func (mv *mountView) standIn(path string) *merkle.Entry {
 	return old.entry
 }
 
-// readsPrevious reports whether a program that reads path now gets a stand-in. If so, it records the read, so that a
-// later save counts as concurrent with the synced version.
+// readsPrevious reports whether a program that reads path now gets its previous version in place of the current one. If
+// so, it records the read, so that a later save counts as concurrent with the synced version.
 func (mv *mountView) readsPrevious(path string) bool {
 	if mv.standIn(path) == nil {
 		return false
@@ -47,8 +47,8 @@ func (mv *mountView) readsPrevious(path string) bool {
 	return true
 }
 
-// expirePreviousVersions notifies the mount of the stand-ins that were read and have ended. Programs that have one open
-// keep it, and later opens get the synced version.
+// expirePreviousVersions notifies the mount of the previous versions that were read in place of the current ones, and
+// are no longer served. Programs that have one open keep it, and later opens get the synced version.
 func (mv *mountView) expirePreviousVersions() {
 	maps.DeleteFunc(mv.search.previous.read, func(path string, _ bool) bool {
 		ended := mv.standIn(path) == nil

@@ -74,8 +74,8 @@ func (pl *planner) examineFor(f *reconcile.Facts, in *incoming, now time.Time) {
 }
 
 // staysOffDisk reports whether the synced version mine, which is not on this disk, is to stay off it while in is
-// handled. That is so if the path is ignored or unselected. If the peers withhold mine, only a retry of mine itself
-// fetches it.
+// handled. That is so if the path is ignored or unselected. If the peers do not send mine because they ignore it, only
+// a retry of mine itself fetches it.
 func (pl *planner) staysOffDisk(in *incoming, mine *merkle.Entry) bool {
 	if pl.catalog.IsWithheld(in.path) {
 		return !in.own
@@ -143,8 +143,9 @@ func (pl *planner) conflictFacts(in *incoming, mine *merkle.Entry) reconcile.Con
 // isObsolete reports whether in is a version of a path that was deleted so long ago that its tombstone is dropped.
 // Applying it would bring the deleted file back.
 //
-// A version that was above the horizon when it was queued is never obsolete, because its deletion would have been
-// queued behind it. If the horizon has passed it since, its author has lost it and has continued with later stamps.
+// A version that was above the horizon (what all members have seen) when it was queued is never obsolete, because its
+// deletion would have been queued behind it. If the horizon has passed it since, its author has lost it and has
+// continued with later stamps.
 func (pl *planner) isObsolete(in *incoming, mine *merkle.Entry) bool {
 	uncounted := func(p *peer) bool {
 		return !reconcile.Counted(in.theirs, pl.members[p.ID], pl.catalog.Horizon()) && !pl.Members().Inherited(members.ID(p.ID), in.theirs.Version.Vector)

@@ -24,7 +24,7 @@ import (
 //	InParts    The same as Apart, but the pairs inside a directory are not published as moves either.
 //
 // A pair becomes a move only if peers may show the synced content under the new name, and if the conditions in
-// publish_move.go hold. Until then, a name may have a provisional change: a stand-in for which no file is read.
+// publish_move.go hold. Until then, a name may have a provisional change: a placeholder for which no file is read.
 
 // matchRenames gives each undecided pair its route. It then scans the paths that have waited for those decisions, and
 // repeats, because that scan may find further pairs.

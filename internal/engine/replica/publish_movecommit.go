@@ -29,8 +29,9 @@ func (pb *publisher) beginOwnMove(from, to string, token merkle.Token) (_ *treeO
 	}
 	op := &treeOp{from: from, to: to, state: pb.tree.State(from), stood: pb.tree.State(to), by: o.by, noted: pb.leavesNote(from, to)}
 	op.succeeded = op.noted && pb.tree.Get(from).IsDir() && pb.folder.DiskAt(from).Kind != 0
-	// The moved versions depend on the horizon. A peer with another horizon would derive other versions, and each of
-	// them would have to be joined. So a large move sends this node's horizon along.
+	// The moved versions depend on the horizon, the stamps that all members have seen. A peer with another horizon
+	// would derive other versions, and each of them would have to be joined. So a large move sends this node's horizon
+	// along.
 	if pb.isLargeTree(from) {
 		op.horizon = new(pb.catalog.Horizon())
 	}

@@ -39,7 +39,7 @@ import (
 
 const (
 	rebasePoll     = 20 * time.Millisecond  // how often a rebase retries a fetch that has to wait
-	mergeLockRetry = 200 * time.Millisecond // the delay between the tries of a locked merge to get its lock
+	mergeLockRetry = 200 * time.Millisecond // how often a merge of two published versions asks for its lock
 
 	// maxMerging limits the total size of the texts that are merged at the same time. Each text counts as at least
 	// minMerging, which also limits the number of workers.
@@ -63,7 +63,8 @@ type rebase struct {
 	made    placer.Content    // the merged file
 }
 
-// beginLockedMerge starts a locked merge of the incoming version with the synced version of its path.
+// beginLockedMerge starts a locked merge: it adds an empty change that takes the path's lock, under which the incoming
+// version is merged with the synced one.
 func (pb *publisher) beginLockedMerge(in *incoming) {
 	path := in.path
 	pb.paths.setChange(path, &change{
@@ -73,7 +74,8 @@ func (pb *publisher) beginLockedMerge(in *incoming) {
 	pb.loop.WakeIn(0)
 }
 
-// endLockedMerge gives up a locked merge. The incoming versions of the path are then handled as ordinary conflicts.
+// endLockedMerge gives up merging two published versions under the lock. The incoming versions of the path are then
+// handled as ordinary conflicts.
 func (pb *publisher) endLockedMerge(c *change) {
 	if pb.at(c.path).change == c {
 		pb.paths.setChange(c.path, nil)
@@ -87,9 +89,9 @@ func (pb *publisher) endLockedMerge(c *change) {
 	pb.resume(c.path)
 }
 
-// leaveMergeToHolder gives up a locked merge because another node has locked the path. That node may be the other
-// author, and merge the two versions itself. So the version is marked as baseless, which makes this node ask the author
-// before it makes a conflict copy.
+// leaveMergeToHolder gives up merging two published versions, because another node has locked the path. That node may
+// be the other author, and merge the two versions itself. So the version is marked as baseless, which makes this node
+// ask the author before it makes a conflict copy.
 func (pb *publisher) leaveMergeToHolder(c *change) {
 	if in := pb.at(c.path).first(); in != nil && pb.o.Policy == reconcile.KeepMerged {
 		in.baseless = true
@@ -97,9 +99,9 @@ func (pb *publisher) leaveMergeToHolder(c *change) {
 	pb.endLockedMerge(c)
 }
 
-// postponeLockedMerge schedules another try of a locked merge that got no lock. That is usual right after a reconnect,
-// when the leader of the voters has not answered yet. It is too early for a conflict copy, because the other author may
-// be merging the two versions under its own lock.
+// postponeLockedMerge schedules another try to merge two published versions, after the lock could not be had. That is
+// usual right after a reconnect, when the leader of the voters has not answered yet. It is too early for a conflict
+// copy, because the other author may be merging the two versions under its own lock.
 func (pb *publisher) postponeLockedMerge(c *change) {
 	for _, in := range pb.at(c.path).incoming {
 		in.pause(reconcile.ForMajority, time.Now().Add(mergeLockRetry))
@@ -299,7 +301,8 @@ func (pb *publisher) dropStaleRebases() {
 }
 
 // publishRebased publishes the outcome of the rebase of c. It returns false if the caller is to publish c as it was
-// found. It never does so for a locked merge, which has no content of its own.
+// found. It always returns true if c is a locked merge, a change that exists only to merge two published versions under
+// the lock, because that has no content to publish.
 func (pb *publisher) publishRebased(c *change, op operation) bool {
 	b, lockedMerge := pb.at(c.path).rebase, c.cause == reconcile.LockedMerge
 	rebased := b != nil && b.c == c
@@ -417,7 +420,7 @@ func (pb *publisher) putTheirs(b *rebase, mine *merkle.Entry, op operation) (*me
 	return withMetadata, nil
 }
 
-// commitRebased commits e, the result of a rebase, and logs it.
+// commitRebased puts e, the result of a rebase, in the tree, and logs it.
 func (pb *publisher) commitRebased(b *rebase, e, mine *merkle.Entry, op operation) {
 	v := newVersion{path: b.c.path, entry: e, base: mine}
 	switch b.outcome {

@@ -234,8 +234,9 @@ func (pb *publisher) leaveTombstone(path string, tombstone *merkle.Entry) {
 	pb.noteVacated(path)
 }
 
-// withMoversGaps adds gaps to e as operation.after does, but with the horizon of the node that made the move, if that
-// is known. This node's horizon may be higher, and both nodes must derive the same version.
+// withMoversGaps adds gaps, the stamps that e must not claim to have seen, as operation.after does, but with the
+// horizon of the node that made the move, if that is known. This node's horizon may be higher, and both nodes must
+// derive the same version.
 func (pb *publisher) withMoversGaps(op *treeOp, old, e *merkle.Entry) *merkle.Entry {
 	horizon := pb.catalog.Horizon()
 	if op.note != nil && !op.note.Exact {

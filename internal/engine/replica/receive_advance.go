@@ -149,6 +149,8 @@ func (rc *receiver) advanceFirst(path string, now time.Time) bool {
 			rc.pauseVersion(in, s, now)
 			return false
 		}
+		// During bulk work, a plain change on its first try joins a group, which is applied with one flush to disk
+		// (receive_group.go). All other versions, such as a user's recent edit or a conflict, go on alone below.
 		if rc.joinsGroup(in, s, &f) {
 			return false
 		}
@@ -284,7 +286,7 @@ func (rc *receiver) carryOut(in *incoming, s reconcile.Step) error {
 // the tombstone, or because its content is lost. The deletion is published as a change of this node.
 //
 // A version that this node has made and never delivered only seems to be deleted by the peers. It is published again
-// instead, with a stamp above the horizon.
+// instead, with a new stamp, which the other members have not seen.
 func (rc *receiver) deleteForgotten(in *incoming) error {
 	op, err := rc.begin(merkle.Token{})
 	if err != nil {
@@ -303,7 +305,8 @@ func (rc *receiver) deleteForgotten(in *incoming) error {
 }
 
 // republishLocal rejects an incoming version, by publishing the file on this disk as its successor. That is done for a
-// save whose content a crash has lost, a crash remnant, and a version whose content no member has.
+// save whose content a crash has lost, a file that a crash has left empty or all zeros, and a version whose content no
+// member has.
 func (rc *receiver) republishLocal(in *incoming) error {
 	if in.own && in.givenUp {
 		return rc.backlog.replaceSynced(in)

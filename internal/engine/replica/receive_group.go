@@ -34,7 +34,7 @@ const (
 	maxStagedBytes = 4 << 20                // a group is full at this size, half of what a peer sends unacknowledged
 	maxStagedFile  = 1 << 20                // a larger file is applied alone, after the directory
 	gatherPause    = 700 * time.Millisecond // a staged directory is closed when nothing has arrived for this long
-	gatherTime     = 10 * time.Second       // and at the latest when it is this old
+	gatherTime     = 10 * time.Second       // a staged directory is closed at the latest when it is this old
 	maxStagers     = 2                      // how many groups are written at the same time
 )
 

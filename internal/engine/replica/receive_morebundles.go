@@ -15,7 +15,8 @@ import "slices"
 const maxFurther = 4
 
 // mayQueueFurther reports whether b can wait unopened in the queue of dir. It must include its contents, and overlap no
-// queued bundle. It also cannot if notices are in use, because a mount has to know of each file that is on its way.
+// queued bundle. It also cannot if advance notices are in use (session/notices.go), because a mount has to know of each
+// file that is on its way.
 func (rc *receiver) mayQueueFurther(dir string, b *inBundle) bool {
 	return b.contents != nil && !rc.sessions.UsesNotices() &&
 		!slices.ContainsFunc(rc.at(dir).incoming, func(in *incoming) bool { return in.bundle.overlaps(b) })

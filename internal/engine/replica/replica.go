@@ -1,8 +1,9 @@
 // Package replica keeps one folder in sync with its peers: it scans, publishes and applies. It gathers the facts of a
 // path, reconcile.Next decides on a step, and the replica carries it out.
 //
-// One goroutine, the loop, owns all that is known of the folder, and it alone changes the folder's files. Hashing,
-// fetching and writing the index run beside it, and hand their results back as functions that the loop runs.
+// One goroutine, the loop, owns all that is known of the folder, and applies the peers' changes to its files. Programs
+// change them at any time, directly or through the mount. Hashing, fetching and writing the index run beside it, and
+// hand their results back as functions that the loop runs.
 //
 // A Replica consists of eleven parts. Each is an unexported type that points only to the parts below it, and whose
 // comment says what it owns and may change. The name of a file begins with its part. From the top down:

@@ -57,8 +57,8 @@ func (r *Replica) load() error {
 		r.catalog.Stamps.Above(meta.Crash.Floor)
 	}
 	// After a power loss, the peers may have versions of this node that it has lost, so lostVersions begins a recovery.
-	// It also does so for an index of an earlier release that has suspect files. Those releases marked everything that
-	// they found after a crash as suspect, and it has to be judged again.
+	// It also does so for an index of an earlier release that has files marked as suspect, or damaged. Those releases
+	// marked everything that they found after a crash as suspect, and it has to be judged again.
 	if (r.unclean || meta.Written == 0 && r.reread.Len(reread.FailedSync) > 0) && r.folder.Marker.Folder.Shared {
 		r.catalog.Stamps.Above(r.catalog.Stamps.Floor)
 		r.lostVersions.Crashed(meta, r.catalog.Stamps.Last())

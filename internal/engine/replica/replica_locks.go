@@ -22,7 +22,7 @@ type LockNote struct {
 	Since     time.Time     // as in control.Event; may be zero
 }
 
-// A LockEventSink restricts where a LockNote goes.
+// A LockEventSink says whether a lock event goes to the audit log, to the listeners for events, or to both.
 type LockEventSink int
 
 // The values of LockEventSink.

@@ -55,7 +55,8 @@ func (h recoveryHost) Moved(from, to string, by reconcile.Author, note *merkle.E
 	}
 	r.publisher.relocate(op)
 	r.notes.Add(op.note)
-	if !r.unclean { // else a new stamp could cover later edits that were sent, and that the disk has lost
+	// After a power loss, a new stamp could cover later edits that were sent, and that the disk has lost.
+	if !r.unclean {
 		r.notes.Recovered(op.note, op.carried)
 	}
 }

@@ -52,7 +52,7 @@ func (r *Replica) end(clean bool) error {
 
 // Close releases the folder. Run does that itself, so use it only if Run is never called.
 func (r *Replica) Close() {
-	if !r.abandoned { // otherwise end releases the folder when the last commit has ended
+	if !r.abandoned { // if it is abandoned, end releases the folder after the last commit to the index
 		r.releaseFolder()
 	}
 }

@@ -9,9 +9,9 @@ import (
 
 // This file has the turn: the work that the loop does after it has handled the waiting events, messages and results.
 //
-// The parts of a replica do not call the next stage of a change. Each stage records what it has found in the path
-// table, and the next stage of the turn picks that up. A stage with nothing to do returns at once, and one that must
-// run again at a certain time calls WakeIn.
+// The stages of a turn do not call each other. Each records what it has found in the path table, and a later stage
+// picks that up. Within a stage, a part does call the parts below it, as the receiver calls the planner and the
+// applier. A stage with nothing to do returns at once, and one that must run again at a certain time calls WakeIn.
 
 // runTurn runs all stages once. They follow the way of a change, so one turn takes a change as far as it can go. These
 // orders matter:

@@ -89,7 +89,7 @@ func (l *dirQueue) next() *subtree {
 		for _, d := range l.dirs[:n] {
 			t.take(d)
 		}
-		clear(l.dirs[:n]) // otherwise the array keeps their listings in memory
+		clear(l.dirs[:n]) // the array would keep their listings in memory
 		l.dirs = l.dirs[n:]
 	}
 	if len(l.dirs) == 0 {

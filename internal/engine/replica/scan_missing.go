@@ -61,7 +61,8 @@ func (sc *scanner) foundMissingBelow(path string, trigger changecheck.Trigger) {
 		if longGone := sc.tree.Kind(below) == merkle.Tombstone && !sc.catalog.HasLooseRecord(below) && sc.at(below).facts == 0; longGone {
 			continue
 		}
-		if c := sc.at(below).change; c == nil || c.attrs != nil || c.trigger == changecheck.ByScan { // else an event has reported it already
+		// A deletion that an event has reported already is left as it is.
+		if c := sc.at(below).change; c == nil || c.attrs != nil || c.trigger == changecheck.ByScan {
 			missing(below, trigger)
 		}
 	}

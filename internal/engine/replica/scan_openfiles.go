@@ -147,7 +147,7 @@ func (u *unfinishedFiles) rescanClosed(now time.Time) {
 	if next > 0 {
 		u.sc.loop.WakeIn(next)
 	}
-	if u.sc.paths.count(changedHere) == 0 { // otherwise a deletion may still need the list
+	if u.sc.paths.count(changedHere) == 0 { // a pending deletion may still need the list
 		u.unsent.Sweep(u.isSent, now)
 	}
 }

@@ -25,7 +25,8 @@ import (
 //	changed    It gets a change. A file whose content may differ is read by a worker first (scan_read.go).
 //
 // The scanner's evidence says what the events in hand prove, for example that a file was only renamed and need not be
-// read: see package changecheck. New changes go on to approvals.go.
+// read: see package changecheck. ledger.changed records each new change in the path table, and approvals.triageFound
+// picks it up there.
 //
 // These invariants hold:
 //

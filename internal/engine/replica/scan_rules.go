@@ -51,7 +51,8 @@ func (sc *scanner) handleRuleResult(dir, name string, changed bool, err error) (
 	// like a peer's change, which does not release the files that this node has ignored.
 	beingRepaired := beingWritten && sc.rules.IsUnreadFile(path)
 	if unsettled = beingRepaired || errors.Is(err, folder.ErrUnsettled); unsettled {
-		if sc.paths.setChange(path, nil); sc.at(path).hashing == nil { // else hashed calls this again
+		// If the file is being read, hashed calls this again.
+		if sc.paths.setChange(path, nil); sc.at(path).hashing == nil {
 			sc.rest(path, &hashState{}, ruleRest)
 		}
 	}

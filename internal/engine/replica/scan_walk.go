@@ -146,7 +146,7 @@ func (sc *scanner) scanEnded(dir string, first bool, begun time.Time) {
 		sc.lastScan, sc.lastScanTook = time.Now(), time.Since(begun)
 		sc.evidence.FullScanEnded()
 		sc.retryLeftBehind()
-		if sc.ctx.Err() == nil { // else the scan is incomplete
+		if sc.ctx.Err() == nil { // a cancelled scan is incomplete
 			if sc.rules.Prune(); sc.rules.Settle(sc.forRules) {
 				sc.rulesChanged("")
 			}

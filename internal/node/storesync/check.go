@@ -87,7 +87,7 @@ func (c *check) run(ctx context.Context) error {
 	return nil
 }
 
-// readAll reads the objects of a head from the store.
+// readAll reads the objects of one machine's snapshot from the store.
 func (c *check) readAll(ctx context.Context, v *view) error {
 	r, writer := reader{c.s.o.Backend, c.s.o.Keys, nil}, v.head.Name.Node
 	if !c.done[v.head.Name] {

@@ -109,7 +109,7 @@ func (s *Store) collect(ctx context.Context) error {
 		if err := s.repack(ctx, n); err != nil {
 			return err
 		}
-		if s.trimRecords(n); len(s.withdrawn) == 0 { // otherwise sweep still needs the evicted keys
+		if s.trimRecords(n); len(s.withdrawn) == 0 { // sweep needs the evicted keys while packs await deletion
 			s.local.forgetEvicted()
 		}
 	}

@@ -11,9 +11,9 @@ import (
 )
 
 // This file repairs a store that has lost or damaged objects. A machine lists the objects that it could not read in its
-// head, which makes them suspect on all machines. The writer of a suspect head or segment writes it again. The blocks
-// of a suspect pack no longer count as offered, so every machine that needs them uploads them again. unreadablepacks.go
-// deals with packs that are only late or unavailable.
+// head, which makes them suspect, or presumed damaged, on all machines. The writer of a suspect head or segment writes
+// it again. The blocks of a suspect pack no longer count as offered, so every machine that needs them uploads them
+// again. unreadablepacks.go deals with packs that are only late or unavailable.
 
 // suspects returns the objects that some machine could not read.
 func (s *Store) suspects() map[format.Name]bool {

@@ -11,13 +11,13 @@ import (
 // content at any path. This file caches both in a view, and updates them with each record, so that a play need not walk
 // the tree. replay.go uses them.
 
-// An expiry caches the paths of the tombstones of a view that a horizon covers.
+// An expiry caches the paths of the tombstones of a view that all members have seen, according to a horizon.
 type expiry struct {
 	horizon merkle.Vector
 	paths   map[string]bool // nil: no play has asked yet
 }
 
-// at returns the tombstones of the view's tree that a horizon covers.
+// at returns the tombstones of the view's tree that are at or below horizon, the stamps that all members have seen.
 func (x *expiry) at(tree *merkle.Tree, horizon merkle.Vector) []string {
 	if x.paths == nil || !x.horizon.Equal(horizon) {
 		x.horizon, x.paths = horizon, make(map[string]bool)

@@ -11,6 +11,7 @@
 //   - The mirror is this package's copy of the replica's tree.
 //   - A play presents one head to the replica, in a short in-process session with a send-only peer that has the
 //     store's ID. So package reconcile decides what becomes of each version, as it does for any peer.
+//   - An exchange alternates plays and writes until nothing is left to write. A round has one.
 //   - A poll is the interval Options.Poll, in which most other times are measured.
 //
 // A Store works in rounds (round.go):

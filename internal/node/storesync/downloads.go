@@ -67,7 +67,7 @@ func (s *Store) beginDownloads(ctx context.Context) {
 	}
 }
 
-// endDownloads drops s.downloads. No play may be running.
+// endDownloads drops s.downloads. No head may be in the middle of being presented to the replica.
 func (s *Store) endDownloads() {
 	if s.downloads != nil {
 		s.downloads.close()
@@ -121,7 +121,8 @@ func (d *downloads) use(p *pack) *fetchedPack {
 	return f
 }
 
-// download reads a pack into a file, which it may also return with an error. A small pack waits for no other.
+// download reads a pack into a temporary file. The file may be non-nil even with an error. Only large packs count
+// against the limit on concurrent downloads.
 func (d *downloads) download(p *pack) (*os.File, error) {
 	if p.blocks.Size() >= smallPack {
 		d.slots <- struct{}{}

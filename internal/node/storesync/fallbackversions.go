@@ -14,15 +14,16 @@ import (
 // also has the last completely stored version of each incomplete path, called a stand-in. If a play lacks some content,
 // it shows the stand-ins instead of the new versions (leaveOut in replay.go).
 
-// standIns are the earlier versions of some paths of a head.
+// standIns are the last completely stored versions of the paths whose new contents a head lacks.
 type standIns struct {
 	entries map[string]*merkle.Entry // nil: the path did not exist
 	lists   map[merkle.Hash]merkle.BlockList
 }
 
-// nextStandIns returns the stand-ins for the next head. changed are the paths that differ from the last head, and due
-// the files that are not uploaded yet. Until the upload is finished, deleted paths get stand-ins too, because the files
-// may have been moved to names that are not uploaded yet.
+// nextStandIns returns the stand-ins for the next head: the last completely stored versions of the paths whose new
+// contents are not in the store. changed are the paths that differ from the last head, and due the files that are not
+// uploaded yet. Until the upload is finished, deleted paths get stand-ins too, because the files may have been moved to
+// names that are not uploaded yet.
 func (s *Store) nextStandIns(changed, due []string, finished bool) standIns {
 	own, incomplete := s.own(), make(map[appfiles.Unit]bool)
 	for _, path := range due {
@@ -54,7 +55,8 @@ func (a standIns) equal(b standIns) bool {
 	return maps.EqualFunc(a.entries, b.entries, func(x, y *merkle.Entry) bool { return x.Hash() == y.Hash() })
 }
 
-// putStandIns stores stand-ins unless the last head has the same, and returns their segments.
+// putStandIns stores the fallback versions of incomplete paths unless the last head has the same, and returns their
+// segments.
 func (s *Store) putStandIns(ctx context.Context, next standIns) ([]format.SegmentRef, error) {
 	if own := s.own(); next.equal(own.standIns) && !s.hasDamagedSegment() {
 		return own.head.StandIns, nil
@@ -63,7 +65,7 @@ func (s *Store) putStandIns(ctx context.Context, next standIns) ([]format.Segmen
 	return s.putChange(ctx, c, func(path string) *merkle.Entry { return next.entries[path] })
 }
 
-// standIns reads the stand-ins of a head.
+// standIns reads a head's fallback versions for the paths whose new contents are not in the store.
 func (r reader) standIns(ctx context.Context, h *format.Head) (standIns, error) {
 	all := standIns{make(map[string]*merkle.Entry), make(map[merkle.Hash]merkle.BlockList)}
 	var parts format.Joiner
@@ -82,7 +84,8 @@ func (r reader) standIns(ctx context.Context, h *format.Head) (standIns, error) 
 	return all, nil
 }
 
-// standIn replaces the versions that the replica does not have yet by their stand-ins, until restore is called.
+// standIn replaces the versions that the replica does not have yet by the last completely stored ones, until restore is
+// called.
 func (p *replay) standIn(all standIns) {
 	for _, path := range slices.Sorted(maps.Keys(all.entries)) { // a directory before its contents
 		now, earlier := p.tree.Get(path), all.entries[path]

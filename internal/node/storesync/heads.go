@@ -20,7 +20,7 @@ import (
 // newest head into one of four maps: views if it is accepted, broken if it cannot be read, strangers if its signer is
 // no member, and formers if its writer was removed (removedwriters.go).
 
-// heads is what a Store knows of the heads in the store.
+// heads is what a Store knows of the heads in the store, the signed snapshots of each machine's tree.
 type heads struct {
 	present  bool                          // the store's key was found, and nothing has failed since
 	keyFound bool                          // the key was found since the last listing
@@ -28,7 +28,7 @@ type heads struct {
 	cloned   bool                          // another process writes under this node's ID
 	listed   []format.Name                 // all heads
 	newest   map[merkle.NodeID]format.Name // of each writer
-	departed []merkle.NodeID               // the writers that have left a notice
+	departed []merkle.NodeID               // the writers that have left a notice that they use another address
 
 	views     map[merkle.NodeID]*view          // of the heads that count. This machine's is there even if the store lost it
 	broken    map[merkle.NodeID]*brokenHead    // the newest heads that cannot be read
@@ -39,7 +39,7 @@ type heads struct {
 	damaged map[format.Name]bool  // the objects that this machine reports as damaged in its head
 }
 
-// A brokenHead is a head that cannot be read, because of itself or of a segment.
+// A brokenHead is a machine's snapshot that cannot be read, because of its head or of a segment with its entries.
 type brokenHead struct {
 	name  format.Name
 	head  *format.Head // nil if the head object itself is unreadable
@@ -54,7 +54,7 @@ func newHeads() heads {
 	}
 }
 
-// own returns the view of this machine's head, or nil.
+// own returns this machine's decoded snapshot, or nil.
 func (s *Store) own() *view { return s.views[s.self] }
 
 // allViews returns the views of the members' heads, and of the removed writers'.

@@ -25,10 +25,10 @@ type blockLocation struct {
 	suspect bool // some machine could not read the pack, or its writer was removed and is not retired
 }
 
-// An index finds the blocks that heads offer.
+// An index finds blocks in the packs that the machines' snapshots list.
 type index struct {
 	places  map[merkle.Hash]blockLocation
-	packs   map[format.Name]bool    // the packs in it; true: suspect
+	packs   map[format.Name]bool    // the packs in it; true: some machine could not read it
 	adopted map[merkle.NodeID]*view // the packs of these writers come last, so no member drops its copy for theirs
 
 	invalidations map[invalidation]bool // those that applied at the last reindex
@@ -46,8 +46,9 @@ func (x *index) offers(key merkle.Hash) bool {
 // has reports whether a block can probably be read.
 func (x *index) has(key merkle.Hash) bool { return x.places[key].pack != nil }
 
-// update makes the index cover exactly packs. If several packs have a block, it prefers one that is not suspect. When
-// it starts from an empty index, all machines choose the same pack, which a collection relies on to drop duplicates.
+// update makes the index cover exactly packs. If several packs have a block, it prefers one that no machine has
+// reported as damaged. When it starts from an empty index, all machines choose the same pack, which a collection relies
+// on to drop duplicates.
 func (x *index) update(packs []*pack, suspects map[format.Name]bool) {
 	kept := 0
 	for _, p := range packs {
@@ -91,8 +92,8 @@ func compareNames(a, b format.Name) int {
 
 func compareIDs(a, b format.ID) int { return bytes.Compare(a[:], b[:]) }
 
-// An invalidation is a condition that affects which packs are in the index, or which are suspect. reindex has to look
-// at all packs whenever the set of invalidations changes.
+// An invalidation is a condition that affects which packs are in the index, or which are reported as damaged. reindex
+// has to look at all packs whenever the set of invalidations changes.
 type invalidation struct {
 	kind invalidationKind
 	base *format.Head // of a view
@@ -160,8 +161,8 @@ func (s *Store) isUnusable(p *pack) bool {
 	return s.failed[p.name] != nil || p.name.Node == s.self && s.withdrawn[p.name.ID]
 }
 
-// usablePacks returns all packs that belong in the index, and which of them are suspect. That includes the packs of a
-// removed writer that is not retired, because it can still delete them.
+// usablePacks returns all packs that belong in the index, and which of them are reported as damaged. That includes the
+// packs of a removed writer that is not retired, because it can still delete them.
 func (s *Store) usablePacks() (packs []*pack, suspects map[format.Name]bool) {
 	packs = slices.Collect(maps.Values(s.offered()))
 	for _, v := range s.allViews() {
@@ -178,7 +179,8 @@ func (s *Store) usablePacks() (packs []*pack, suspects map[format.Name]bool) {
 	return slices.DeleteFunc(packs, s.isUnusable), suspects
 }
 
-// offered returns the packs that this machine's next head offers.
+// offered returns the packs that this machine's next snapshot lists, so that other machines need not upload their
+// blocks.
 func (s *Store) offered() map[format.ID]*pack {
 	packs := maps.Clone(s.local.loose)
 	if own := s.own(); own != nil {

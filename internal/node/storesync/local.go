@@ -17,7 +17,7 @@ import (
 // This file reads and writes what this machine keeps about the store in Options.Dir. Package statefile declares the
 // files.
 
-// packsDir, in Options.Dir, has the blocks of the packs that a play has read.
+// packsDir, in Options.Dir, has the blocks of the packs that were downloaded for the replica.
 const packsDir = "packs"
 
 // A record is what a machine remembers of the store.
@@ -91,7 +91,7 @@ func (l *local) readLoose(self merkle.NodeID) {
 		if blocks, _ := merkle.DecodeBlockList(data[max(n, 0):]); named && n > 0 && len(blocks) > 0 {
 			l.loose[id] = &pack{format.PackName(self, id), int64(size), blocks}
 		} else {
-			_ = f.Remove(l.dir) // else the next start tries again
+			_ = f.Remove(l.dir) // if this fails, the next start tries again
 		}
 	}
 }
@@ -117,7 +117,7 @@ func (l *local) cache(f *statefile.File, sealed []byte) { _ = f.Write(l.dir, sea
 func (l *local) pruneSegments(used map[format.ID]bool) {
 	for _, f := range statefile.Segments.List(l.dir) {
 		if id, _ := idOf(f); !used[id] {
-			_ = f.Remove(l.dir) // else the next call tries again
+			_ = f.Remove(l.dir) // if this fails, the next call tries again
 		}
 	}
 }

@@ -21,7 +21,8 @@ func (p *replay) followMoves(differing []string) []string {
 	lacksNote := func(path string) bool {
 		return reconcile.IsNotePath(path) && p.s.mirror.Kind(path) != 0 && p.differsAt(path)
 	}
-	if p.missing == 0 && !slices.ContainsFunc(differing, lacksNote) { // only a move or a stand-in can make a new mismatch
+	// Only a move, or an earlier version that stands in for a missing one, can make a new mismatch.
+	if p.missing == 0 && !slices.ContainsFunc(differing, lacksNote) {
 		return differing
 	}
 	notes := p.unheardNotes()

@@ -33,14 +33,14 @@ func Leave(ctx context.Context, old backend.Backend, keys *format.Keys, self mer
 	return old.Put(ctx, noticePrefix+self.String(), nil)
 }
 
-// readNotices finds the notices in a listing of the heads.
+// readNotices finds, in a listing of the heads, the notices of machines that have changed to another address.
 func (s *Store) readNotices(ctx context.Context, objects []backend.Object) {
 	s.departed = nil
 	for _, o := range objects {
 		switch node, err := merkle.ParseNodeID(strings.TrimPrefix(o.Name, noticePrefix)); {
 		case err != nil:
 		case node == s.self:
-			_ = s.o.Backend.Delete(ctx, o.Name) // else the next listing shows it again
+			_ = s.o.Backend.Delete(ctx, o.Name) // if this fails, the next listing shows it again
 		default:
 			s.departed = append(s.departed, node)
 		}

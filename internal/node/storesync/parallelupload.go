@@ -16,7 +16,7 @@ import (
 // view, so no head can be written or read while it runs. But packs can be uploaded in parallel, and the play is
 // interrupted when a head has to be written.
 
-// shortPlay is how long the plays may delay a Flush.
+// shortPlay is how long presenting heads to the replica may delay a Flush.
 const shortPlay = 250 * time.Millisecond
 
 // mayWriteEarly reports whether this machine may write a head before it has played the others. It must not if the store
@@ -93,7 +93,7 @@ func (p *replay) mayInterrupt(ctx context.Context) bool {
 	case !s.hasReadLong():
 		return false
 	case len(p.rules) > 0:
-		_, _ = s.exportLatest(ctx) // else the next call tries again
+		_, _ = s.exportLatest(ctx) // if this fails, the next call tries again
 		maps.DeleteFunc(p.rules, s.supersedes)
 	}
 	return len(p.rules) == 0
@@ -117,8 +117,8 @@ func (s *Store) uploadAhead(ctx context.Context) bool {
 	return err != nil || len(s.bulk.stored)+len(s.listsAhead) > 0
 }
 
-// read plays the heads that are due, and then verifies the suspect packs. If it is interrupted, it sets s.interrupted
-// and returns nil. During a Flush it does not resume an interrupted play.
+// read presents the heads that are due to the replica, and then verifies the packs that are reported as damaged. If it
+// is interrupted, it sets s.interrupted and returns nil. During a Flush it does not resume an interrupted play.
 func (s *Store) read(ctx context.Context, retry bool) (err error) {
 	if !s.interrupted || !s.isFlushing() {
 		if err = s.playAll(ctx, retry); err == nil {

@@ -21,7 +21,7 @@ import (
 // errInterrupted is returned by work that was interrupted, and has to be resumed.
 var errInterrupted = errors.New("interrupted for more urgent work")
 
-// preemption is how other goroutines ask the goroutine of Run for a head.
+// preemption is how other goroutines ask the goroutine of Run to write a new snapshot.
 type preemption struct {
 	interrupt signal        // interrupts a long play, upload or check
 	edited    signal        // ends the wait between two rounds
@@ -154,7 +154,7 @@ func (s *Store) watchSleeps(ctx context.Context) {
 func (s *Store) wantNext(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var watching sync.WaitGroup
-	last, _ := s.o.Replica.LastOwnChange(ctx) // else the wait fails, too
+	last, _ := s.o.Replica.LastOwnChange(ctx) // if this fails, so does the wait below
 	watching.Go(func() {
 		if stamp, err := s.o.Replica.AwaitQuiet(ctx, last, shortPlay); err == nil {
 			s.want(stamp)

@@ -65,7 +65,7 @@ func (s *Store) chooseExpress(paths []string) (chosen []string) {
 func (s *Store) sizeOfEdit(path string, e *merkle.Entry) int64 {
 	bytes := e.Size
 	if bytes > minExpress {
-		list, _ := s.o.Replica.Contents().List(path, e.Content) // else all of it counts
+		list, _ := s.o.Replica.Contents().List(path, e.Content) // without a list, the whole size counts
 		for _, b := range list {
 			if s.index.offers(keyOf(b)) {
 				bytes -= int64(b.Size)

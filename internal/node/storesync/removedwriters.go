@@ -125,7 +125,8 @@ func (s *Store) isFinal(f *removedWriter) bool {
 		slices.ContainsFunc(s.signed(), func(h *format.Head) bool { return slices.Contains(h.Final, f.hash) }))
 }
 
-// playFinal plays the final heads that have something new. retry is as for playAll.
+// playFinal presents the final heads of removed machines to the replica, if they have something new. retry is as for
+// playAll.
 func (s *Store) playFinal(ctx context.Context, retry bool) error {
 	for _, node := range merkle.SortedNodes(s.formers) {
 		f := s.formers[node]

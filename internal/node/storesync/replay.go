@@ -39,7 +39,7 @@ type replayState struct {
 	sound   map[string]time.Time  // when this machine has read the packs that others could not, by name
 }
 
-// An outcome is the result of the last play of a head.
+// An outcome is the result of the last play of a head, in which that snapshot was presented to the replica.
 type outcome struct {
 	tried   bool
 	applied bool   // the replica has all that the play has shown
@@ -152,12 +152,12 @@ func (s *Store) playHead(ctx context.Context, v *view) error {
 	}
 }
 
-// A replay shows one head to the replica.
+// A replay shows one head, a machine's snapshot, to the replica.
 type replay struct {
 	s        *Store
 	head     *format.Head
 	tree     *merkle.Tree             // the view's, without hidden
-	hidden   map[string]*merkle.Entry // what is left out, or has a stand-in
+	hidden   map[string]*merkle.Entry // what is left out, or replaced by an earlier version
 	unmoved  map[string]*merkle.Entry // what followMoves has replaced; nil: there was nothing
 	missing  int                      // as in outcome
 	example  string
@@ -171,7 +171,7 @@ type replay struct {
 
 	*knowledge
 	reported map[merkle.NodeID]merkle.Vector // what each member has seen, by the heads alone
-	shown    bool                            // tree is the head's, and not an empty one
+	shown    bool                            // the replica is shown the snapshot's tree; false: an empty tree
 	seen     merkle.Vector                   // what the tree is said to include. nil: it proves no deletion
 }
 
@@ -256,11 +256,15 @@ func (s *Store) wantsAll(ctx context.Context) bool {
 }
 
 // leaveOut hides the expired tombstones, and the files whose contents the replica would want and could not get. If
-// some of these are not withheld, it shows the stand-ins. differing are the paths at which v differs from the mirror.
+// some of these are not withheld, it shows the last completely stored versions instead (fallbackversions.go). A file is
+// withheld if the head's writer ignores it, and so does not upload it. differing are the paths at which v differs from
+// the mirror.
 func (p *replay) leaveOut(v *view, differing []string) {
 	s := p.s
 	expired := v.expiry.at(&v.tree, p.horizon)
-	contents := sync.OnceValue(func() func(merkle.Hash) bool { // only the first loop can make the first call
+	// contents says whether the replica has a content. If it is needed at all, the loop over differing calls it first,
+	// so it is computed before hide changes the tree.
+	contents := sync.OnceValue(func() func(merkle.Hash) bool {
 		p.lacked = true
 		return cmp.Or(s.own(), new(view)).contentsOf(&s.mirror)
 	})
@@ -356,7 +360,7 @@ func (p *replay) hide(paths []string) {
 	}
 }
 
-// restore undoes all edits of the view's tree that were made for this play.
+// restore undoes all edits of the view's tree that were made to present it to the replica.
 func (p *replay) restore() {
 	for path, e := range p.unmoved {
 		if e == nil {
@@ -370,7 +374,7 @@ func (p *replay) restore() {
 	}
 }
 
-// errOvertaken ends a play whose head is no longer current.
+// errOvertaken stops presenting a head to the replica, because it is no longer current.
 var errOvertaken = errors.New("the horizon has passed the head")
 
 // follow adopts the replica's horizon if that has advanced during the play, and hides the tombstones that it covers. It
@@ -386,7 +390,7 @@ func (p *replay) follow(root *syncproto.Root) error {
 	return nil
 }
 
-// leftOut returns the greatest number of missing files in the last play of any head.
+// leftOut returns the greatest number of files that were missing when any one head was last presented to the replica.
 func (s *Store) leftOut() (most int) {
 	for _, v := range s.views {
 		most = max(most, v.missing)

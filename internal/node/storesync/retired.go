@@ -56,7 +56,7 @@ func (s *Store) inheritRetired() {
 // hasResumed reports whether the writer of a head knew that a node was removed, and has not stopped.
 func (s *Store) hasResumed(h *format.Head, node merkle.NodeID) bool {
 	theirs := members.New(s.o.Replica.Identity().Private())
-	_, err := theirs.Admit(h.Writer, "", time.Now()) // or its statements would not count
+	_, err := theirs.Admit(h.Writer, "", time.Now()) // only a member's statements count
 	return !h.Last && err == nil && mergeEncoded(theirs, h.Members) == nil && theirs.Forgotten(members.ID(node))
 }
 

@@ -136,7 +136,8 @@ func (s *Store) exchange(ctx context.Context, retry bool) error {
 	return errors.New("the store does not keep what is written to it: check its disk or its provider")
 }
 
-// step plays what is due, and writes at most one head. first and retry are as for write.
+// step presents the snapshots that are due to the replica, and writes at most one of this machine's. first and retry
+// are as for write.
 func (s *Store) step(ctx context.Context, first, retry bool) (wrote bool, err error) {
 	if stop := s.stopped(); stop != nil {
 		s.interrupted = false

@@ -114,7 +114,7 @@ func (l *link) AcceptBlocks(ctx context.Context) (io.ReadWriteCloser, error) {
 	return nil, context.Cause(ctx)
 }
 
-// close waits for the streams of a play that has ended.
+// close waits for the streams of the in-process session with the replica, which has ended.
 func (l *link) close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

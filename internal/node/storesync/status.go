@@ -52,7 +52,7 @@ type Amount struct {
 
 func (a *Amount) add(e *merkle.Entry) { a.Files, a.Bytes = a.Files+1, a.Bytes+e.Size }
 
-// A HeadStatus describes one machine's head.
+// A HeadStatus describes one machine's snapshot in the store.
 type HeadStatus struct {
 	Node   merkle.NodeID
 	Name   string
@@ -179,7 +179,8 @@ func (s *Store) problems() (list []Problem) {
 			})
 		}
 	}
-	if len(s.due) > 0 && !s.unfinished && time.Since(s.dueSince) > s.o.Poll/2 { // else it is just being saved
+	// A file that has been due for a shorter time is probably just being saved.
+	if len(s.due) > 0 && !s.unfinished && time.Since(s.dueSince) > s.o.Poll/2 {
 		list = append(list, s.notUploaded())
 	}
 	return list

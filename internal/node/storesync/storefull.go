@@ -143,7 +143,7 @@ func (s *Store) withdrawSpare(ctx context.Context, spare []*pack) (freed bool, _
 	}
 }
 
-// deleteUnoffered deletes those of some packs that this machine's head does not offer.
+// deleteUnoffered deletes those of some packs that this machine's snapshot does not list.
 func (s *Store) deleteUnoffered(ctx context.Context, packs []*pack) (freed bool, _ error) {
 	defer s.reindex()
 	for _, p := range packs {

@@ -44,7 +44,7 @@ func mayBeLate(_ format.Name, err error) bool {
 	return errors.Is(err, backend.ErrMissing) || errors.Is(err, errWrongSize)
 }
 
-// isReadable reports whether a play can offer a block.
+// isReadable reports whether the store can supply a block to the replica.
 func (s *Store) isReadable(key merkle.Hash) bool {
 	p := s.index.places[key].pack
 	return p != nil && s.refused[p.name] == nil
@@ -189,7 +189,7 @@ func (s *Store) verifySuspects(ctx context.Context) error {
 		} else if errors.Is(err, errInterrupted) {
 			return err
 		} else {
-			return nil // the packs stay suspect
+			return nil // the packs still count as damaged
 		}
 		s.reindex()
 	}

@@ -15,7 +15,7 @@ import (
 // This file uploads file contents for a write (write.go). A long upload is divided into time slices, with a head after
 // each. packer.go sends the packs, and priority.go lets small changes go first.
 
-// An upload stores the blocks of some files of the mirror that no head offers.
+// An upload stores the blocks of some files of the replica's tree, unless a machine's snapshot has them already.
 type upload struct {
 	s      *Store
 	packer *packer
@@ -128,7 +128,8 @@ func (u *upload) await(ctx context.Context, n int) error {
 		case r := <-p.results:
 			p.receive(r)
 		case <-u.s.interrupt:
-			if u.s.isFlushing() || u.s.hasNewChanges(ctx) { // else it was raised for the changes of this very upload
+			// The interrupt may also have been raised for the changes of this very upload.
+			if u.s.isFlushing() || u.s.hasNewChanges(ctx) {
 				u.s.urgent = true
 				return errNewerFirst
 			}

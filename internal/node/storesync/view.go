@@ -50,7 +50,7 @@ type view struct {
 	contents contentCounts // nil unless some play lacks a content: see contentsOf
 
 	standIns standIns
-	withheld map[string]bool // the paths of the withheld files: see withheld.go
+	withheld map[string]bool // the files that the writer ignores and does not upload: see withheld.go
 	outcome
 	unfetched []string // of a removed writer: the paths whose versions the replica has never had
 }
@@ -218,7 +218,7 @@ func (v *view) list(content merkle.Hash) merkle.BlockList {
 	return v.standIns.lists[content]
 }
 
-// listedBlocks counts the blocks in the lists of some earlier versions.
+// listedBlocks counts the blocks in v's block lists for records, which are earlier versions of files.
 func (v *view) listedBlocks(records []format.Earlier) (n int) {
 	for _, r := range records {
 		n += len(v.lists[r.Entry.Content])
@@ -226,7 +226,7 @@ func (v *view) listedBlocks(records []format.Earlier) (n int) {
 	return n
 }
 
-// recordsIn counts the entries and blocks in a segment.
+// recordsIn counts the entries and blocks in a segment, which is one stored part of a snapshot.
 func recordsIn(segment *format.Segment) int {
 	n := len(segment.Entries) + len(segment.Earlier)
 	for _, part := range segment.Lists {

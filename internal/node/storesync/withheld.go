@@ -72,7 +72,7 @@ func (s *Store) putWithheld(ctx context.Context, next map[string]bool) ([]format
 	return s.putChange(ctx, &change{paths: slices.Collect(maps.Keys(next))}, func(string) *merkle.Entry { return nil })
 }
 
-// withheld reads the withheld paths of a head.
+// withheld reads the paths whose contents a head's writer does not upload, because they are ignored.
 func (r reader) withheld(ctx context.Context, h *format.Head) (map[string]bool, error) {
 	paths := make(map[string]bool)
 	for _, ref := range h.Withheld {

@@ -18,14 +18,16 @@ import (
 	"resonate/syncproto"
 )
 
-// This file is the writing half of a round (doc.go). write updates the mirror, uploads the blocks that no head offers
-// (upload.go), stores the segments (segments.go), and stores the head last. So a head never refers to an object that
-// was not stored. It may have files whose contents are not uploaded yet: see fallbackversions.go.
+// This file writes this machine's tree to the store, which is the second half of a round (doc.go). write updates the
+// mirror, a copy of the replica's tree. It uploads the blocks that no machine offers in the store yet (upload.go), and
+// stores the changed entries in segments (segments.go). Last, it stores the head, the signed object that lists the
+// segments. So a head never refers to an object that was not stored. It may have files whose contents are not uploaded
+// yet: see fallbackversions.go.
 
 // writeState is the state of this machine as a writer.
 type writeState struct {
 	mirror     merkle.Tree        // a copy of the replica's tree
-	lacking    []string           // the files of the stored tree whose contents are not offered
+	lacking    []string           // the files of the stored tree whose contents are not in the store
 	due        []string           // the files in lacking that are not ignored here
 	notServed  map[string]bool    // as replica.Replica.NotServed has last returned them
 	dueSince   time.Time          // when the first file in due was found
@@ -36,7 +38,7 @@ type writeState struct {
 	rate       float64            // bytes of blocks a second, of the last large pack; zero: unknown
 	withdrawn  map[format.ID]bool // the packs that are to be deleted
 
-	bulk       *packer                          // of the exchange; its uploads go on while heads are written and played
+	bulk       *packer                          // uploads in the background during one call of exchange
 	listsAhead map[merkle.Hash]merkle.BlockList // the block lists that were read ahead for the next write
 	urgent     bool                             // long work was interrupted for the next write
 	overtook   bool                             // the last write has uploaded only small changes
@@ -50,9 +52,9 @@ var errNotRecovered = fmt.Errorf("the store has changes that this machine has lo
 // hasLostChanges reports whether this machine's head has changes that the replica lacks, and that would be lost if the
 // head were replaced. here is what the replica has seen.
 //
-// If a play of the head has failed to bring them back, it is enough that another head has them. Waiting longer could
-// deadlock: the other writer uploads a damaged content again only after this machine's next head has reported the
-// damage.
+// If presenting the head to the replica has failed to bring them back, it is enough that another head has them. Waiting
+// longer could deadlock: the other writer uploads a damaged content again only after this machine's next head has
+// reported the damage.
 func (s *Store) hasLostChanges(here merkle.Vector) bool {
 	own := s.own()
 	for _, v := range s.views {
@@ -64,13 +66,16 @@ func (s *Store) hasLostChanges(here merkle.Vector) bool {
 }
 
 // write uploads what the store lacks, and then writes a head if the last one is out of date. first is set for the first
-// write of an exchange. Later ones leave new changes to the next round, unless they are urgent, so that a busy folder
-// cannot keep the round from ending. With retry, write also retries the files that earlier writes could not upload.
+// write of a call of exchange, which alternates reading and writing. Later ones leave new changes to the next round,
+// unless they are urgent, so that a busy folder cannot keep the round from ending. With retry, write also retries the
+// files that earlier writes could not upload.
 func (s *Store) write(ctx context.Context, first, retry bool) (wrote bool, _ error) {
+	// An interrupt makes this write urgent during a Flush, or if a due change waits behind an unfinished upload.
 	if s.interrupt.take() && (s.isFlushing() || s.unfinished && s.overdue()) {
 		s.urgent = true
 	}
 	s.bulk.settle()
+	// Copy the replica's tree. The stamp is read first, so the copy has all changes up to it.
 	stamp, err := s.o.Replica.LastOwnChange(ctx)
 	if err != nil {
 		return false, err
@@ -82,6 +87,8 @@ func (s *Store) write(ctx context.Context, first, retry bool) (wrote bool, _ err
 	if s.notServed, err = s.o.Replica.NotServed(ctx); err != nil {
 		return false, err
 	}
+	// Decide whether to go on. news says that the tree has changes worth a head. They can wait for the next round,
+	// unless they are urgent, an upload is unfinished, or the store has lost blocks or this machine's head.
 	own := s.own()
 	news := slices.ContainsFunc(changed, func(path string) bool { return s.isNews(&own.tree, path, root.Horizon) })
 	mayWait := !first && !s.urgent && !s.unfinished && s.checked == s.index.losses
@@ -92,6 +99,7 @@ func (s *Store) write(ctx context.Context, first, retry bool) (wrote bool, _ err
 	if s.hasLostChanges(root.Members[0].Seen) {
 		return false, errNotRecovered
 	}
+	// Upload the contents. If newer changes must go first, the next write continues the upload.
 	c := &change{paths: changed, lists: s.listsAhead}
 	s.listsAhead = make(map[merkle.Hash]merkle.BlockList)
 	lacking, finished, err := s.supply(ctx, c, retry || s.unfinished)
@@ -106,11 +114,14 @@ func (s *Store) write(ctx context.Context, first, retry bool) (wrote bool, _ err
 		s.restartBulk(ctx)
 		return s.writeFailed(ctx, err, c.lists)
 	}
+	// Prepare the head. For the files that are not uploaded, it has the last stored versions (earlier), and says which
+	// are ignored here (withheld).
 	h, earlier := s.nextHead(root), s.nextStandIns(changed, s.withoutIgnored(lacking), finished)
 	withheld := s.nextWithheld(lacking)
 	news = news || !earlier.equal(own.standIns) || !maps.Equal(withheld, own.withheld)
 	c.packs = s.changedPacks()
 	news = news || len(c.packs) > 0 || len(c.lists) > 0
+	// Store the head if it says anything new, or if the last one is unusable.
 	if wrote = news || differs(h, own.head) || s.hasNewFinal() || s.historyIsOutdated() || s.mustReplace(); wrote {
 		if err := s.commit(ctx, h, c, earlier, withheld); err != nil {
 			if now := s.own(); now == nil || now.head == h { // the head is stored, and may lack files that s.lacking has not
@@ -223,7 +234,7 @@ func (s *Store) emptyHead() *format.Head {
 // it, however long its first download takes.
 func (s *Store) introduce(ctx context.Context) error { return s.putHead(ctx, s.emptyHead()) }
 
-// nextHead returns the head of the mirror, without its segments.
+// nextHead returns the head for a snapshot of the mirror, without the segments that store its entries.
 func (s *Store) nextHead(root *syncproto.Root) *format.Head {
 	h := s.emptyHead()
 	h.Root, h.Known, h.Horizon, h.Members = s.mirror.Root().State, root.Members, root.Horizon, s.o.Replica.Members().Encode()
@@ -235,7 +246,7 @@ func (s *Store) nextHead(root *syncproto.Root) *format.Head {
 	return h
 }
 
-// differs reports whether h has news for other machines compared with old, apart from its tree. A change in what its
+// differs reports whether h tells other machines anything that old does not, apart from its tree. A change in what its
 // writer knows about the other members is ignored, or two idle machines would answer each other's heads forever.
 func differs(h, old *format.Head) bool {
 	return !seen(h).Equal(seen(old)) || !knownOf(h).Equal(knownOf(old)) ||
@@ -253,7 +264,8 @@ func (s *Store) hasDamagedSegment() bool {
 	return slices.ContainsFunc(s.own().head.AllSegments(), func(ref format.SegmentRef) bool { return suspects[format.SegmentName(s.self, ref.ID)] })
 }
 
-// commit stores the segments of a change, and then the head.
+// commit stores the segments with the entries that have changed, and then the head h, which makes them visible to other
+// machines.
 func (s *Store) commit(ctx context.Context, h *format.Head, c *change, earlier standIns, withheld map[string]bool) (err error) {
 	if err := s.findKey(ctx); err != nil {
 		return err
@@ -316,7 +328,8 @@ func (s *Store) putHead(ctx context.Context, h *format.Head) error {
 	return err
 }
 
-// replacedBy returns this machine's other heads, and the segments of its last one that h does not have.
+// replacedBy returns the objects that h, this machine's new snapshot, makes obsolete: its other heads, and the segments
+// (lists of entries) that the last head uses and h does not.
 func (s *Store) replacedBy(h *format.Head) []format.Name {
 	names := slices.DeleteFunc(slices.Clone(s.listed), func(n format.Name) bool { return n.Node != s.self || n == h.Name })
 	if own, kept := s.own(), h.AllSegments(); own != nil {

@@ -10,9 +10,12 @@ import (
 )
 
 // This file handles changes in the plain folder that are blocked by a program's lock in another node's mount. The
-// program may only read the file, or hold the lock for one transaction, so an edit is parked (parked.go) rather than
-// undone. If the program saves the file, its version keeps the name, as under an explicit lock. A rename is undone
-// after moveTimeout.
+// program may only read the file, or hold the lock for one transaction, so an edit is parked, which means that it waits
+// unpublished (parked.go), rather than undone. If the program saves the file, its version keeps the name, as under an
+// explicit lock. A rename is undone after moveTimeout.
+//
+// The file also keeps one busy path from delaying the others in a lock request: split cancels the request and asks for
+// that path alone, and askOthers asks for the rest.
 
 const (
 	// moveTimeout is how long a rename waits for a program's lock until it is undone. Its request blocks others.
@@ -42,7 +45,7 @@ func (pm *Manager) yieldToProgram(p *lockRequest) bool {
 }
 
 // advanceBehindProgram takes the next step for p, which is parked behind a program's lock. Unlike an explicit lock, a
-// program's lock is waived if its node is absent.
+// program's lock is waived if its node is absent: the change goes ahead without the lock.
 func (pm *Manager) advanceBehindProgram(p *lockRequest, now time.Time) {
 	switch {
 	case pm.yieldToProgram(p), p.blocker != nil && p.blocker.Held && p.blocker.Explicit(), !pm.Locks.Guaranteed() && now.Sub(p.since) >= lockTimeout:

@@ -54,7 +54,8 @@ func (m *Manager) LockForCommand(ctx context.Context, paths []string, below bool
 	}
 	return func() {
 		m.awaitEvents(m.Loop.Context())
-		_ = m.endWhenPublished(m.Loop.Context(), h) // otherwise the node is stopping, and releases all its locks
+		// This fails only if the node is stopping, which releases all its locks.
+		_ = m.endWhenPublished(m.Loop.Context(), h)
 	}, nil
 }
 
@@ -88,7 +89,7 @@ func scopesOf(paths []string, below bool) (scopes []locking.Scope) {
 	return slices.Compact(scopes)
 }
 
-// checkUnlocked fails if another node has a firm claim on one of scopes.
+// checkUnlocked fails if another node has a claim on one of scopes that is firm: it is not released on request.
 func (m *Manager) checkUnlocked(ctx context.Context, scopes []locking.Scope) error {
 	var state reconcile.Locks
 	err := m.Loop.Do(ctx, func() { state = m.PublishLocks.State(time.Now()) })
@@ -112,7 +113,8 @@ func (m *Manager) checkLastKnown(ctx context.Context, scopes []locking.Scope, as
 	return fmt.Errorf("%w, as far as this machine knows while locks are unavailable", refused)
 }
 
-// firstRefusal returns the error for the first firm claim of another node on one of scopes, or nil.
+// firstRefusal returns the error for the first claim on one of scopes that another node does not release on request, or
+// nil.
 func (m *Manager) firstRefusal(claims []locking.Claim, scopes []locking.Scope) error {
 	for _, c := range claims {
 		if !c.Firm() || c.Session.Node == locking.NodeID(m.Self) {

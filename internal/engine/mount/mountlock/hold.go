@@ -72,7 +72,7 @@ type PathLock struct {
 	reacquisition reacquireState
 }
 
-// Options are the options of a request for a hold.
+// Options are the options of a request for a PathLock.
 type Options struct {
 	Guaranteed bool          // for a program's lock, which needs a majority unless this node is alone
 	Shared     bool          // with Guaranteed: without a majority it is granted on this node alone
@@ -95,7 +95,7 @@ const (
 	publishTimeout = 5 * time.Second       // how long a release waits for unpublished changes
 )
 
-// lockAt returns the hold under which a path is changed; nil: there is none.
+// lockAt returns the mount's lock under which a path is changed; nil: there is none.
 func (m *Manager) lockAt(path string) *PathLock {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -302,7 +302,7 @@ func (h *PathLock) hasLock() bool {
 	return h.grant == nil || !h.dropped.Load() && (h.hasClaims() || h.isCheckedOut())
 }
 
-// hasClaims reports whether the claims under which h was granted are valid.
+// hasClaims reports whether the lock table's claims under which h was granted are valid.
 func (h *PathLock) hasClaims() bool {
 	return !slices.ContainsFunc(h.scopes, func(s locking.Scope) bool { return !h.check(s) })
 }
@@ -316,12 +316,12 @@ func (h *PathLock) check(s locking.Scope) bool {
 // Guaranteed reports whether no other node can have the lock.
 func (h *PathLock) Guaranteed() bool { return h.grant != nil || h.alone }
 
-// errUnlocked ends the wait of a hold that continues without its lock.
+// errUnlocked ends the wait of a change in the mount that continues without the cluster's lock.
 var errUnlocked = errors.New("the lock is not needed")
 
 // ask asks for the lock. It returns false and no error if the caller is to ask again, as when too many requests wait.
 // If the leader or the lock holder has gone away, it returns true without a lock, unless the hold has
-// Options.Guaranteed.
+// Options.Guaranteed, or Config.ReadOnly is set.
 func (h *PathLock) ask(ctx context.Context, begun time.Time) (had bool, err error) {
 	if !h.o.Guaranteed && !h.m.ReadOnly && h.m.PublishLocks.LeaderAbsent() {
 		return true, nil

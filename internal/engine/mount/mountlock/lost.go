@@ -59,7 +59,7 @@ func (m *Manager) Defers(path string) bool {
 	return m.fences.StateOf(path) >= fence.Lost && m.yielding[path] == nil
 }
 
-// blocks reports whether a hold has to wait for a resolution.
+// blocks reports whether a PathLock has to wait until the changes under a lost lock are resolved.
 func (m *Manager) blocks(h *PathLock) bool {
 	return slices.ContainsFunc(h.scopes, func(s locking.Scope) bool {
 		state := m.fences.StateOf(s.Path)
@@ -238,7 +238,7 @@ func (m *Manager) forget(s *fence.Section) {
 	}
 }
 
-// resume continues the work at paths that were withheld.
+// resume continues the work at paths whose changes were kept from the peers.
 func (m *Manager) resume(paths []string) {
 	for _, path := range paths {
 		delete(m.yielding, path)

@@ -168,7 +168,7 @@ func (m *Manager) Load() (err error) {
 // Close closes the file of sections.
 func (m *Manager) Close() {
 	if m.fences != nil {
-		_ = m.fences.Close() // else the next run resolves more sections than it has to
+		_ = m.fences.Close() // after a failure, the next run resolves more sections than it has to
 	}
 }
 
@@ -188,7 +188,7 @@ func (m *Manager) StartBarrier(g *locking.Grant, about locking.Scope, only bool)
 	return m.Barriers.AfterGrant(g, about, only, m.settle.Load() != nil)
 }
 
-// Any reports whether there is a hold.
+// Any reports whether the mount or a command has a PathLock.
 func (m *Manager) Any() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -214,7 +214,7 @@ func (m *Manager) TokenFor(s locking.Scope, path string) (token merkle.Token, he
 	return token, false, false
 }
 
-// Drop ends a hold at once. Its changes must be published already.
+// Drop ends a PathLock at once. Its changes must be published already.
 func (m *Manager) Drop(h *PathLock) {
 	if h.grant != nil {
 		h.drop()

@@ -176,8 +176,8 @@ func (m *Manager) noteContact() {
 	}
 }
 
-// KeepPrivate withholds the file of h, which has no lock, until h ends. The error is ErrCutOff if a peer may have got
-// the file since it was created.
+// KeepPrivate keeps the file of h, which has no lock, from the peers until h ends. The error is ErrCutOff if a peer may
+// have got the file since it was created.
 func (h *PathLock) KeepPrivate(created time.Time) error {
 	m := h.m
 	return m.Loop.Try(m.Loop.Context(), func() error {

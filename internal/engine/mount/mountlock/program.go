@@ -16,10 +16,14 @@ import (
 	"resonate/pkg/timers"
 )
 
-// This file declares and shares the locks of programs. Such a lock begins as an exclusive use of a delegation, like any
-// hold. That costs no message, and a database that reads and then writes needs no second request. If the lock lasts,
-// the mount declares it, or replaces a read lock by a shared claim. A read lock that is blocked by another node's
-// shared claim joins that claim.
+// This file has PathLock.await, by which every hold that has no delegation to use asks the lock table, whether it is
+// for a write or for a program's lock.
+//
+// The rest of the file handles the locks of programs (flock and fcntl). It declares them, which shows them to all
+// nodes, and shares them. A program's lock begins as an exclusive use of a delegation, like any hold. That costs no
+// message, and a database that reads and then writes needs no second request. If the lock lasts, the mount declares it,
+// or replaces a read lock by a shared claim. A read lock that is blocked by another node's shared claim joins that
+// claim.
 //
 // A shared hold allows no change. To write, its node requests an upgrade, which goes ahead of the requests that wait
 // for its shared claim. So does the request to rename a locked file's directory.

@@ -33,17 +33,17 @@ const (
 	maxWritten = 1024
 )
 
-// A reacquireState is the part of a hold that is needed to regain its lock.
+// A reacquireState is the part of a PathLock that is needed to regain its lock.
 type reacquireState struct {
 	since atomic.Pointer[time.Time]     // when the lock was found to have expired; nil: it has not
 	token atomic.Pointer[locking.Token] // of the grant that has regained it last; nil: none
 
 	mu      sync.Mutex
-	owner   string          // as it was declared; "": it was not
+	owner   string          // as shown to the other nodes by Declare; "": it was not
 	written map[string]bool // the paths that were changed under the hold
 
 	// The loop owns the rest.
-	locked   *merkle.Entry     // the version of the locked file when the lock was declared
+	locked   *merkle.Entry     // the version of the locked file when Declare was called
 	claim    locking.RequestID // of a shared hold that was regained
 	locking  bool              // the lock is being requested
 	asking   bool              // the peers were asked for their versions
@@ -60,7 +60,8 @@ func (h *PathLock) token() locking.Token {
 	return h.grant.Token
 }
 
-// noteDeclared records the owner of a declared lock, and the file's current version. Both are needed after an expiry.
+// noteDeclared records the owner of a lock that is shown to the other nodes, and the file's current version. Both are
+// needed after an expiry.
 func (h *PathLock) noteDeclared(owner string) {
 	h.reacquisition.mu.Lock()
 	h.reacquisition.owner = owner

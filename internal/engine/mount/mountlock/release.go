@@ -12,14 +12,16 @@ import (
 	"resonate/watcher"
 )
 
-// This file releases holds. The next holder must get all changes that were made under a hold, so a release has three
-// steps:
+// This file releases holds, the mount's locks on paths. A release ends only the hold's use of the lock. The node keeps
+// its delegation until another node asks for it, so the next write needs no message.
+//
+// The next holder must get all changes that were made under a hold, so a release has three steps:
 //
 //  1. End queues the hold, and returns at once.
 //  2. EndHolds waits until the watcher has reported all changes so far, and passes the hold to the loop.
 //  3. EndPublished drops the hold when those changes are published, and for a program's lock, delivered.
 
-// released is the queue of holds that are to end. Any goroutine may add to it.
+// released is the queue of PathLocks that are to end. Any goroutine may add to it.
 type released struct {
 	mu       sync.Mutex
 	list     []*PathLock

@@ -159,7 +159,7 @@ func (h *PathLock) borrowAll() (borrowed, others []locking.Scope) {
 	return borrowed, others
 }
 
-// keep registers the hold, so that its changes are published under g until it ends.
+// keep registers the PathLock, so that its changes are published under g until it ends.
 func (h *PathLock) keep(g *locking.Grant) {
 	m := h.m
 	var about locking.Scope // this node may hear of the author only through other nodes

@@ -26,9 +26,11 @@ import (
 )
 
 const (
-	AnswerTime  = 3 * time.Second  // how long a barrier waits for peers; for a persistent one, how long they may be silent
-	ContentTime = time.Minute      // how long it waits for a peer that says that it is still receiving
-	askAgain    = 10 * time.Second // the interval at which a persistent barrier is repeated: a peer may drop one
+	// AnswerTime is how long a barrier waits for peers. After Persist, it is how long they may be silent.
+	AnswerTime  = 3 * time.Second
+	ContentTime = time.Minute // how long it waits for a peer that says that it is still receiving
+	// askAgain is the interval at which a barrier is repeated after Persist, because a peer may drop one.
+	askAgain = 10 * time.Second
 )
 
 // A Host is what a Set needs of its replica.
@@ -209,8 +211,8 @@ func (bs *Set) askAndForward(b Barrier, asked []merkle.NodeID) *Barrier {
 	return bs.begin(b, peers...)
 }
 
-// AskBehindAll begins a persistent barrier that one peer answers when it has announced all that it has, at its usual
-// pace. It returns nil if the peer has nothing.
+// AskBehindAll begins a barrier without a fixed timeout (see Persist), which one peer answers when it has announced all
+// that it has, at its usual pace. It returns nil if the peer has nothing.
 func (bs *Set) AskBehindAll(p *session.Peer) *Barrier {
 	b := bs.begin(Barrier{lowPriority: true}, p)
 	b.Persist()

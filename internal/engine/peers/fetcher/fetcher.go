@@ -71,7 +71,7 @@ type Table struct {
 	nextWalk   time.Time       // when inFolder may walk the tree again
 }
 
-// A row is the state of one content.
+// A row is the table's entry for one content hash: the versions that want the content, and where it comes from.
 type row struct {
 	wants    []*Want
 	download *Want  // the want that downloads the blocks, or has them and is not applied yet; nil: none

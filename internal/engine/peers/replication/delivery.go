@@ -29,7 +29,7 @@ type delivery struct {
 	running  bool
 	arriving bool      // the last search has found files that a peer is about to fetch
 	news     time.Time // when a peerState last changed
-	again    time.Time // when the search is repeated without news
+	again    time.Time // when the search is repeated even if nothing has changed
 	next     time.Time
 }
 

@@ -32,8 +32,8 @@ type shortfalls struct {
 	recheck   time.Time // when those may be looked for again
 }
 
-// Report sends this node's shortfall to the peers for which it is news. Without it, a peer would show this node as in
-// sync while its files are missing here. blockedAt returns what blocks the sync at or below a path.
+// Report sends this node's shortfall to the peers that do not know it yet. Without it, a peer would show this node as
+// in sync while its files are missing here. blockedAt returns what blocks the sync at or below a path.
 func (t *Tracker) Report(now time.Time, blockedAt func(string) error) {
 	s := &t.shortfalls
 	refused, held := t.host.Paths().Count(pathview.PartlyRefused), t.host.Paths().Count(pathview.Held)
@@ -140,7 +140,7 @@ func (t *Tracker) AddShortfalls(list []control.Peer) {
 // LeavesOut reports whether a peer has said that it does not store some synced files.
 func (t *Tracker) LeavesOut(p *session.Peer) bool { return t.shortfalls.received[p].NotStored > 0 }
 
-// UnsentAt returns how many changes a peer has said that it holds.
+// UnsentAt returns how many changes a peer has said that it holds back.
 func (t *Tracker) UnsentAt(p *session.Peer) int { return int(t.shortfalls.received[p].Held) }
 
 // HasOpen reports whether a version waits at p, which may be nil, because a program has the file open.

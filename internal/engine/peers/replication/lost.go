@@ -100,7 +100,7 @@ func (l *LostList) Accept(v LostVersion) error {
 func (l *LostList) Resolve(path string) {
 	if v, ok := l.versions[path]; ok {
 		v.State = resolved
-		_ = l.change(v) // else the next run resolves it
+		_ = l.change(v) // if this fails, the next run resolves it
 	}
 }
 

@@ -42,7 +42,7 @@ type Host interface {
 	// another problem that the status shows.
 	CannotApply(path string) bool
 	// Selective reports whether this node is lazy, has ignore patterns of its own, keeps only some directories, or
-	// lacks files that are withheld.
+	// lacks files that the peers withhold because they ignore them.
 	Selective() bool
 	// NearlyFull reports whether the contents that peers send unasked may not fit on the disk.
 	NearlyFull() bool

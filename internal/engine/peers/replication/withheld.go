@@ -37,7 +37,9 @@ func (t *Tracker) answerWanted(p *session.Peer, q *syncproto.EntryQuery) {
 			file.Why = syncproto.LackMissing
 		}
 		a.Entries = append(a.Entries, file)
-		if hasContent(file.Why) && !t.host.Paths().Flags(path).Any(pathview.Incoming) { // or the tree has no such file
+		// The question need not be remembered if no version is on its way, and this node can supply the file or has
+		// none in its tree. hasContent is true in both cases.
+		if hasContent(file.Why) && !t.host.Paths().Flags(path).Any(pathview.Incoming) {
 			continue
 		}
 		if t.wanted[p] == nil {

@@ -16,8 +16,9 @@ import (
 //
 //   - Queued. Announce adds the path to out, unless it is there already. The version is looked up only when the path
 //     leaves the queue, so many changes of a path cost one announcement.
-//   - Sent. Pump takes a round of paths from the head of the queue (announceround.go). Each announcement gets a sequence
-//     number, and stays in unacked. If small files must be read for it, a worker reads them and sends the round.
+//   - Sent. Pump takes a round of paths from the head of the queue (announceround.go). Each announcement gets a
+//     sequence number, and stays in unacked. If small files must be read for it, a worker reads them and sends the
+//     round.
 //   - Acknowledged. The peer has applied or dropped the version, and acked removes it.
 //
 // The queue also holds messages that must keep their place among the announcements, such as moves and the answers to
@@ -59,8 +60,8 @@ type outbox struct {
 	priorityState
 }
 
-// A load is work for loadAndSend: either a round whose small files are still to be read, or notices that must not
-// overtake an earlier round.
+// A load is work for loadAndSend: either a round whose small files are still to be read, or advance notices of changes,
+// which must not overtake an earlier round.
 type load struct {
 	list    []syncproto.Announcement
 	bytes   int // the estimated size of list when it is sent

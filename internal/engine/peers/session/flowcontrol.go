@@ -17,9 +17,9 @@ import (
 //   - It overtakes the queue. An edit (editdetect.go) does so, with its content. A peer without a mount applies files
 //     in any order anyway, and a mount keeps the order by means of notices (notices.go).
 //   - The queue ahead of it is announced at once, without the contents for which the line has no room. The peer fetches
-//     those. This happens if the queue has a move, a batch, or a change of which a mount has no notice, because nothing
-//     may overtake these. It also happens for a deletion or a link, which the peer must get after the new files, and
-//     for the answer to a barrier, which must follow the versions that the barrier asks for.
+//     those. This happens if the queue has a move, a batch, or a change of which a mount has no advance notice, because
+//     nothing may overtake these. It also happens for a deletion or a link, which the peer must get after the new
+//     files, and for the answer to a barrier, which must follow the versions that the barrier asks for.
 
 // Limits of the announcements that a peer has not acknowledged yet.
 const (
@@ -115,7 +115,8 @@ func (a *priorityState) takeEdit(path string) bool {
 func (a *priorityState) admitsEdits() bool { return a.unackedEdits < maxUnackedEdits }
 
 // mayOvertake reports whether an item may be sent before the rest of the queue. Nothing overtakes an operation, a batch
-// or a move note. A peer that wants notices must have one for each queued change, and bundled files have none.
+// or a move note. A peer that wants advance notices for a mount must have one for each queued change, and bundled files
+// have none.
 func (p *Peer) mayOvertake() bool {
 	allNoticed := !p.noticesDue && len(p.noticedQueue) >= len(p.queued) && len(p.withFiles) == 0
 	return p.ordered == 0 && !p.inBatch && !p.IsQueued(p.lastNote) && (!p.wantsNotices || allNoticed)

@@ -98,8 +98,8 @@ func (g *guests) hello(h *syncproto.Hello) {
 	h.Highest, h.Site, h.Unread = 0, "", nil
 }
 
-// known returns the vector and the horizon that a guest is sent. This node's own changes always count as seen, because
-// a guest could not return any that this node has lost.
+// known returns what a guest is told that this node has seen, and that all members have (the horizon). This node's own
+// changes always count as seen, because a guest could not return any that this node has lost.
 func (g *guests) known() ([]syncproto.Known, merkle.Vector) {
 	s := g.s
 	seen, horizon := s.catalog.SeenOrMade(), s.catalog.Horizon()

@@ -18,7 +18,8 @@ import (
 //
 // The horizon never goes down. Witnesses, guests and forgotten members do not hold it back.
 
-// noteCaughtUp records that this node's tree includes all changes in p's tree, and advances the horizon.
+// noteCaughtUp records that this node's tree includes all changes in p's tree, and advances the horizon, which is the
+// stamps that all members have seen.
 func (s *Manager) noteCaughtUp(p *Peer) {
 	if !s.Compares(p) {
 		return

@@ -35,7 +35,7 @@ type hubState struct {
 	hub        merkle.NodeID    // the peer's hub; zero: it has none
 	rootID     syncproto.RootID // identifies Peer.Root in a hub's list
 	directRoot merkle.Hash      // the last root that came from the peer, and not through the hub
-	horizon    merkle.Vector    // the horizon that came with directRoot
+	horizon    merkle.Vector    // what all members had seen, as sent with directRoot
 	passOn     bool             // the only other peer has sent new vectors, which this one gets without gathering
 	dueSince   time.Time        // when delayRoot began to delay a Root for the peer; zero: none is delayed
 }

@@ -171,7 +171,7 @@ func (s *Manager) reportForgotten() {
 	}
 }
 
-// guestCloseDelay is how long a guest's session lasts after this node has left, so that the guest can read the news.
+// guestCloseDelay is how long a guest's session lasts after this node has left, so that the guest can read that it has.
 const guestCloseDelay = time.Second
 
 // closeForgotten ends the sessions with nodes that are forgotten, and no longer waits for them.

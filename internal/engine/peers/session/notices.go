@@ -33,16 +33,18 @@ type noticeState struct {
 	noticedQueue map[string]bool             // open notices of queued paths, which stay open while those are queued
 }
 
-// WantNotices makes this node ask all its peers for notices, now and later.
+// WantNotices makes this node ask all its peers, now and later, for advance notice of the changes that they have yet to
+// announce.
 func (s *Manager) WantNotices() {
 	s.mounted = true
 	s.askForNotices()
 }
 
-// WantsNotices reports whether the peer has asked for notices. One with a mount has.
+// WantsNotices reports whether the peer has asked for advance notice of changes. One with a mount has.
 func (p *Peer) WantsNotices() bool { return p.wantsNotices }
 
-// SendsNotices reports whether a peer has asked for notices. Any goroutine may call it.
+// SendsNotices reports whether a peer has asked for notices, which tell a mount of changes that are not announced yet.
+// Any goroutine may call it.
 func (s *Manager) SendsNotices() bool { return s.notifies.Load() }
 
 // UsesNotices reports whether this node has a mount, or passes notices on to a peer that has one.
@@ -85,7 +87,8 @@ func (n *noticeState) noteQueued(path string) {
 	}
 }
 
-// noteDequeued records that path has left the queue, so that closeNotices can close its notice.
+// noteDequeued records that path has left the peer's queue of announcements. closeNotices can then tell the peer that
+// the change, of which it had advance notice, is no longer pending.
 func (n *noticeState) noteDequeued(path string) {
 	if n.noticedQueue[path] {
 		delete(n.noticedQueue, path)

@@ -84,7 +84,8 @@ func (s *Manager) AwaitsLeader(dir string, now time.Time) bool {
 	return false
 }
 
-// AnnounceAdopted queues an adopted version for the peers that may lack it.
+// AnnounceAdopted queues a version for the peers that may lack it, after this node has adopted it: recorded an equal
+// local file under it.
 func (s *Manager) AnnounceAdopted(path string, v *merkle.Version, from []*Peer) {
 	for p := range s.Receivers() {
 		if !slices.Contains(from, p) && !p.Seen.Covers(v.Vector) {

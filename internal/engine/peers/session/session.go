@@ -89,8 +89,8 @@ type Work interface {
 	Reading() bool
 	// Unpublished counts the local changes that are not in the tree yet.
 	Unpublished() progress.Count
-	// Unannounced yields a notice for each change that will be announced to p once this node has read, published or
-	// applied it. A notice's Change is zero if the change is not published yet.
+	// Unannounced yields a notice, which tells a peer's mount what to expect, for each change that will be announced to
+	// p once this node has read, published or applied it. A notice's Change is zero if the change is not published yet.
 	Unannounced(p *Peer) iter.Seq[syncproto.Notice]
 	// BurstPause returns how long the tree must be quiet after the given number of changes, before the root is sent. It
 	// may be 0.
@@ -129,7 +129,8 @@ type Work interface {
 	RootsEqual()
 	// CaughtUp is called when this node has everything that some peer has.
 	CaughtUp()
-	// DropSeen drops the data that the replica keeps about earlier versions at or below horizon.
+	// DropSeen drops the data that the replica keeps about earlier versions at or below horizon, which all members have
+	// seen.
 	DropSeen(horizon merkle.Vector)
 }
 
