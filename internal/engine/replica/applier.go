@@ -12,7 +12,7 @@ type applier struct {
 	mountView *mountView
 	backlog   *backlog
 
-	// justFlushed has the versions whose flush has ended in this turn: see expireFlushes.
+	// justFlushed has the incoming versions whose flush to disk has ended in this turn: see expireFlushes.
 	justFlushed []*incoming
 	dirBarrier  deleteBarrier
 }

@@ -39,7 +39,7 @@ import (
 
 // apply carries out a plan on disk, in the records and in the tree, and reports whether it is complete. If the path
 // does not match its record, apply changes nothing and returns errChangedHere, so that the user's change is published
-// first. done is false without an error if flush continues in the background.
+// first. done is false without an error if the flush to disk continues in the background.
 func (ap *applier) apply(in *incoming, plan reconcile.Plan, flush flushFunc) (done bool, err error) {
 	if err := ap.verifyUnchanged(in.path, in.theirs); err != nil {
 		return false, err
@@ -63,9 +63,9 @@ func (ap *applier) apply(in *incoming, plan reconcile.Plan, flush flushFunc) (do
 	return ap.applyPut(in, put, plan.CopyEntry(), flush)
 }
 
-// putOf returns the put that changes in.path to e, the entry that results from the incoming version. over is as for
-// newPut. A file that already has the right content only gets new metadata, unless it needs a new inode or becomes a
-// hard link to another file.
+// putOf describes the change on disk (the put) that gives in.path the entry e, which results from the incoming version.
+// over is the local change that e was merged from, or nil. A file that already has the right content only gets new
+// metadata, unless it needs a new inode or becomes a hard link to another file.
 func (ap *applier) putOf(in *incoming, e *merkle.Entry, over *change) (placer.Put, error) {
 	put := ap.newPut(in.path, e, &in.content, over)
 	put.DirMTime, put.Away = in.dirMTime, in.away
@@ -82,8 +82,9 @@ func (ap *applier) putOf(in *incoming, e *merkle.Entry, over *change) (placer.Pu
 	return put, err
 }
 
-// applyPut prepares the put of an incoming version, swaps it in, and enters the version in the tree. loser is the entry
-// for the conflict copy of the displaced file, or nil. The results are those of apply.
+// applyPut makes the change on disk that put describes, and enters the incoming version in the tree. loser is the entry
+// for the conflict copy of the displaced file, or nil. done is false without an error if the flush to disk continues in
+// the background.
 func (ap *applier) applyPut(in *incoming, put placer.Put, loser *merkle.Entry, flush flushFunc) (done bool, err error) {
 	if put.Action() == placer.RemoveDir && put.Entry.Live() && ap.hasLive(in.path) {
 		return ap.applyOverLiveDir(in, put.Entry, flush)
@@ -108,8 +109,8 @@ func (ap *applier) applyPut(in *incoming, put placer.Put, loser *merkle.Entry, f
 	return true, nil
 }
 
-// commitVersion swaps in the prepared put of an incoming version. The displaced file becomes a conflict copy if the put
-// names one, and otherwise goes to the history.
+// commitVersion makes the prepared change p on disk for an incoming version. The file that it replaces becomes a
+// conflict copy if p names one, and otherwise goes to the history.
 func (ap *applier) commitVersion(in *incoming, p *placer.Prepared, loser *merkle.Entry) error {
 	if err := ap.dismissJournals(p); err != nil {
 		return err
@@ -130,8 +131,9 @@ func (ap *applier) commitVersion(in *incoming, p *placer.Prepared, loser *merkle
 	})
 }
 
-// keepAsConflictCopy renames the displaced file d to its conflict copy, and adds the copy to the tree with the entry
-// loser. If loser is nil, the file was never synced, and the scanner finds the copy as a new file.
+// keepAsConflictCopy renames d, the file that an incoming version has just replaced, to its conflict copy, and adds the
+// copy to the tree with the entry loser. If loser is nil, the file was never synced, and the scanner finds the copy as
+// a new file.
 func (ap *applier) keepAsConflictCopy(in *incoming, d placer.Displaced, loser *merkle.Entry) {
 	info, copied := ap.keepDisplaced(d)
 	if !copied {
@@ -178,8 +180,8 @@ func (ap *applier) applyOwn(in *incoming, plan reconcile.Plan, op operation, flu
 	return nil
 }
 
-// finish makes e the synced version of in.path, after the disk has been dealt with. It ends any hold at the path, and
-// notifies everything that depends on the new version.
+// finish makes e the synced version of in.path, after the disk has been dealt with. A local change that was held back
+// at the path is dropped. finish also notifies everything that depends on the new version.
 func (ap *applier) finish(in *incoming, e *merkle.Entry) {
 	h, before := ap.at(in.path).held, ap.tree.Get(in.path)
 	if h != nil && h.Reason == index.HeldCrashRemnant && e.Live() || ap.lostVersions.Replaces(e, before) {
@@ -267,7 +269,7 @@ func (ap *applier) applyAsCopy(in *incoming, plan, copyPlan reconcile.Plan, flus
 // marked for a scan, and the error is errChangedHere or errIgnoredInTheWay.
 func (ap *applier) verifyUnchanged(path string, e *merkle.Entry) error {
 	if ap.at(path).held != nil {
-		return ap.asUndone(path) // the local difference is known, and is to be displaced
+		return ap.asUndone(path) // the held local change is known, and is to be replaced
 	}
 	if ap.reread.Has(path, reread.Boot) {
 		ap.scanner.readAheadOfBacklog(path)
@@ -276,7 +278,7 @@ func (ap *applier) verifyUnchanged(path string, e *merkle.Entry) error {
 	have := ap.catalog.LastDisk(path)
 	examined := ap.catalog.Scanned() && !ap.paths.inUnreadDir(path)
 	if have.Kind == 0 && examined && (e.Kind == merkle.File || e.Kind == merkle.Symlink) {
-		return nil // The put replaces nothing. Until the path is examined, though, the same file may already be there.
+		return nil // The new file replaces nothing. Before the path is scanned, an equal file could be there.
 	}
 	info, err := ap.root.Lstat(path)
 	sameDir := have.Kind == merkle.Dir && info.Kind == safefs.Dir && have.Mode == info.Mode // the inode may differ

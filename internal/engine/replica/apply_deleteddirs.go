@@ -27,8 +27,8 @@ import (
 //   - Only files that are not synced remain. The directory stays with the flag keptNonEmpty
 //     (apply_nonemptydirs.go).
 
-// finishDirs finishes the pending deletions of directories, and sets the mtimes that are due. It does nothing while
-// versions are in flight.
+// finishDirs removes or republishes the directories that peers have deleted, and sets the mtimes that peers have
+// announced for directories. It does nothing while changes are being read, published or received.
 func (ap *applier) finishDirs(now time.Time) {
 	if ap.backlog.busy(flowing) {
 		return
@@ -70,7 +70,8 @@ func (ap *applier) compareWithPeers() bool {
 	return ap.backlog.busy(comparing)
 }
 
-// A deleteBarrier is the latest barrier that the applier has requested: see passedBarrier.
+// A deleteBarrier is the latest barrier that the applier has requested, to make sure that peers have announced all
+// their changes before it decides the fate of a directory.
 type deleteBarrier struct {
 	asked   time.Time
 	barrier *barriers.Barrier // the barrier begun at that time
@@ -97,7 +98,7 @@ func (ap *applier) expectsMoreChanges(e *merkle.Entry, came, now time.Time) bool
 }
 
 // deleterIsAway reports whether the pending deletion of dir has to wait for its author to connect. If dir has no entry,
-// the author of its first live entry is awaited instead.
+// the author of the first live entry below it is awaited instead.
 func (ap *applier) deleterIsAway(dir string) bool {
 	if len(ap.peers) == 0 {
 		return len(ap.members) > 0

@@ -56,8 +56,9 @@ func (ap *applier) applyOverLiveDir(in *incoming, e *merkle.Entry, flush flushFu
 	return true, nil
 }
 
-// recordNewDir records a directory that the placer has created, and passes the placer's error err through putFailed. It
-// records the directory even if setting its attributes has failed, or the scanner would publish it as a user's.
+// recordNewDir records a directory that the placer has created, and returns the placer's error err, or the reason why
+// the path is occupied. It records the directory even if setting its attributes has failed, or the scanner would
+// publish it as a user's.
 func (ap *applier) recordNewDir(path string, disk index.Disk, err error) error {
 	if disk.Kind != 0 {
 		ap.setDisk(path, disk, nil)
@@ -88,10 +89,10 @@ func (ap *applier) implyDir(dir string) error {
 	return nil
 }
 
-// prepareDirRemoval prepares the removal of the directory at path, which e replaces or deletes. It finishes pending
-// deletions and dismisses held new files in it, as far as they are in the way. stays reports that a deleted directory
-// has to stay, because it has live entries. If those are all deletions that have failed so far, the error is a wait for
-// one of them.
+// prepareDirRemoval prepares the removal of the directory at path, which e replaces or deletes. It finishes the pending
+// deletions in it, and moves new local files whose publication is held back to the history, as far as they are in the
+// way. stays reports that a deleted directory has to stay, because it has live entries. If those are all deletions that
+// have failed so far, the error is a wait for one of them.
 func (ap *applier) prepareDirRemoval(path string, e *merkle.Entry) (stays bool, err error) {
 	if e.Live() {
 		ap.finishDeletesBelow(path)
@@ -108,7 +109,7 @@ func (ap *applier) prepareDirRemoval(path string, e *merkle.Entry) (stays bool, 
 }
 
 // commitDirRemoval removes a directory. If the directory turns out not to be empty, its contents are scanned. A
-// deletion then becomes pending, and a replacement fails.
+// deletion is then postponed until the directory is empty, and a replacement by a file fails.
 func (ap *applier) commitDirRemoval(p *placer.Prepared) error {
 	_, err := p.Commit()
 	switch {
@@ -124,7 +125,8 @@ func (ap *applier) commitDirRemoval(p *placer.Prepared) error {
 	return err
 }
 
-// deferDeletion marks the deletion of the directory at path as pending. have describes the directory on disk.
+// deferDeletion notes that the directory at path is deleted, but stays on disk until its contents are gone. have
+// describes the directory on disk.
 func (ap *applier) deferDeletion(path string, have index.Disk) {
 	if ap.catalog.CurrentDisk(path).Kind != merkle.Dir { // it was a held change, and its contents need its record
 		ap.setDisk(path, have, nil)
@@ -206,13 +208,14 @@ func (ap *applier) prepareParents(path string, e *merkle.Entry, came time.Time) 
 }
 
 // inherit gives a new file or directory the default ACL and the group of its parent, as if it had been created there
-// and not renamed into it. e is as for inheritGroup.
+// and not renamed into it. e is the entry that was put at path, or nil.
 func (ap *applier) inherit(path string, e *merkle.Entry) {
 	ap.reportNotInherited(path, ap.metadata.Inherit(path, e))
 	ap.inheritGroup(path, e)
 }
 
-// inheritRestored is like inherit, for a file that a user's command has put at path (apply_restore.go).
+// inheritRestored gives a file that a user's command has put at path (apply_restore.go) the default ACL and the group
+// of its directory.
 func (ap *applier) inheritRestored(path string) {
 	ap.reportNotInherited(path, ap.metadata.InheritRestored(path, path, time.Now()))
 	ap.inheritGroup(path, nil)

@@ -34,7 +34,7 @@ func (ap *applier) forgetDirMTime(dir string) {
 	}
 }
 
-// restoreDirMTime schedules the announced mtime of dir, if it has one, to be set again by finishDirs.
+// restoreDirMTime schedules the mtime that a peer has announced for dir, if any, to be set on disk again.
 func (ap *applier) restoreDirMTime(dir string) {
 	if rec := ap.catalog.Record(dir); rec != nil && rec.DirMTime() != 0 {
 		ap.paths.mark(dir, mtimeDue)
@@ -98,7 +98,7 @@ func (ap *applier) noteLocalName(c *change) {
 	}
 }
 
-// applyDirMTime sets the announced mtime of dir on disk, if it differs.
+// applyDirMTime gives dir on disk the mtime that a peer has announced for it, if the two differ.
 func (ap *applier) applyDirMTime(dir string) {
 	rec := ap.catalog.Record(dir)
 	if rec == nil || rec.DirMTime() == 0 || rec.Disk().Kind != merkle.Dir {

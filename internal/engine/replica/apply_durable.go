@@ -25,11 +25,12 @@ func (ap *applier) flushNow(c *placer.Content) (done bool, err error) {
 	return err == nil, err
 }
 
-// noFlush is the flushFunc of a caller that has flushed already.
+// noFlush is a flushFunc that does nothing. It is for a caller that flushes to disk by itself, or whose change needs no
+// flush, such as a deletion that a scan after a crash would publish anyway.
 func noFlush(*placer.Content) (done bool, err error) { return true, nil }
 
-// applyQueued applies the first version in the queue of a path. If that needs a flush, it only starts the flush, and
-// flushEnded resumes the version.
+// applyQueued applies the first version in the queue of a path. If its content or intent must first be flushed to disk,
+// it only starts the flush, and flushEnded resumes the version.
 func (ap *applier) applyQueued(in *incoming, plan reconcile.Plan) error {
 	_, err := ap.apply(in, plan, func(c *placer.Content) (bool, error) {
 		if ap.flusher == nil || in.phase == phaseFlushed {
@@ -44,8 +45,8 @@ func (ap *applier) applyQueued(in *incoming, plan reconcile.Plan) error {
 	return err
 }
 
-// flushEnded resumes a version whose flush has ended. If the flush has failed, or the version has left its queue
-// meanwhile, it discards the temporary file.
+// flushEnded resumes an incoming version after its content and intent have been flushed to disk. If the flush has
+// failed, or the version has left its queue meanwhile, it discards the temporary file.
 func (ap *applier) flushEnded(in *incoming, err error) {
 	in.phase = phaseQueued
 	wanted := slices.Contains(ap.at(in.path).incoming, in)
@@ -61,8 +62,8 @@ func (ap *applier) flushEnded(in *incoming, err error) {
 	}
 }
 
-// expireFlushes resets the versions that were flushed in this turn but not applied. The next commit of the index drops
-// their intents, so they need another flush.
+// expireFlushes resets the incoming versions that were flushed to disk in this turn but not applied. The next commit of
+// the index drops their intents, so they need another flush.
 func (ap *applier) expireFlushes() {
 	for _, in := range ap.justFlushed {
 		if in.phase == phaseFlushed {
@@ -80,8 +81,8 @@ func (ap *applier) intendNow(i index.Intent) error {
 	return ap.flusher.Now()
 }
 
-// afterIntent logs the intent i, runs put on the loop once i is durable, and returns the result. It blocks, so the loop
-// must not call it.
+// afterIntent logs the intent i, runs the callback put on the loop once i is durable, and returns its error. It blocks,
+// so the loop must not call it.
 func (ap *applier) afterIntent(i index.Intent, put func() error) error {
 	outcome := make(chan error, 1)
 	ended := func(err error) {

@@ -49,7 +49,7 @@ func (ap *applier) blocked(in *incoming, err error, now time.Time) {
 	case errors.Is(err, errChangedHere):
 		ap.backlog.yieldToUser(in, now)
 		ap.backlog.countFutile(in, err, now)
-	case errors.Is(err, transfer.ErrNoSource): // a new session retries it sooner
+	case errors.Is(err, transfer.ErrNoSource): // the version is retried sooner if a peer connects
 		in.tries++
 		in.pause(reconcile.ForSource, now.Add(30*time.Second))
 		if ap.catalog.IsWithheld(in.path) {

@@ -12,7 +12,8 @@ func (in *incoming) sender() (s reconcile.Sender, ok bool) {
 	return reconcile.Sender{Author: in.theirs.Version.Author, Peer: in.from[0].ID, Seen: in.from[0].Seen}, true
 }
 
-// beforeGitChange calls the git guard if the step s is about to put a version in place. An error stops the step.
+// beforeGitChange lets package gitsync protect the repository if the step s is about to put a version on disk. An error
+// stops the step.
 func (ap *applier) beforeGitChange(in *incoming, s reconcile.Step) error {
 	if s.Do != reconcile.DoPut && s.Do != reconcile.DoAwaitBatch {
 		return nil

@@ -44,8 +44,8 @@ func (ap *applier) holdsContent(path string, e *merkle.Entry) bool {
 	return err == nil && ap.scanner.verdict(h.disk, info, changecheck.Evidence{Writes: changecheck.SuspectedIf(!h.keepBlocks)}).SameContentAndMode()
 }
 
-// endHeld ends the hold of path, after a synced version has been put there. If that has undone a burst's change, the
-// path gets the flag reverted until no change is held any more.
+// endHeld forgets the local change that was held back at path, after a synced version has replaced it. If that has
+// undone a burst's change, the path gets the flag reverted until no change is held any more.
 func (ap *applier) endHeld(path string) {
 	why := ap.at(path).held.why()
 	undone := why.Is(hold.Burst) && why.Reverting
@@ -87,7 +87,8 @@ func (ap *applier) clearHeldParent(dir string) bool {
 	return !ap.dismiss(dir)
 }
 
-// dismissBelow dismisses the held new paths below a directory that is about to be replaced, except a user's work.
+// dismissBelow clears a directory that is about to be replaced on a receive-only node. The paths that were created in
+// it locally are removed, and files go to the history. A user's work that needs a conflict copy stays.
 func (ap *applier) dismissBelow(path string) {
 	if ap.o.Mode != Receive {
 		return
@@ -102,7 +103,8 @@ func (ap *applier) dismissBelow(path string) {
 	ap.dismissAll(which)
 }
 
-// dismissAll dismisses paths, children before parents, and returns how many are gone.
+// dismissAll removes new local paths whose publication is held back, children before parents, and returns how many are
+// gone. Files go to the history.
 func (ap *applier) dismissAll(paths []string) (n int) {
 	slices.SortFunc(paths, func(a, b string) int { return strings.Compare(b, a) })
 	for _, path := range paths {

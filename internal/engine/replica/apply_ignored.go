@@ -69,7 +69,7 @@ func (ap *applier) applyIgnored(in *incoming, plan reconcile.Plan) {
 			ap.setSynced(plan.CopyPath, plan.CopyEntry(), nil)
 		}
 	case mine.Version.Author == ap.self:
-		return // it may be a rename that no peer knows of yet
+		return // this node's version may be a rename that no peer knows of yet
 	}
 	withholds := ap.catalog.CurrentDisk(in.path).Kind == merkle.File && ap.catalog.Withholds(in.path)
 	if withholds && plan.Copy == in.theirs && len(in.suppliers()) > 0 { // no peer gets the winner, so none could resolve it
@@ -81,7 +81,7 @@ func (ap *applier) applyIgnored(in *incoming, plan reconcile.Plan) {
 	}
 	switch {
 	case rec == nil || rec.Disk().Kind == 0 || mine.ContentHash() == plan.Entry.ContentHash():
-	case plan.Entry.Kind != rec.Disk().Kind, loses && !rec.Behind: // it may be the only copy, so it counts as a new file from now on
+	case plan.Entry.Kind != rec.Disk().Kind, loses && !rec.Behind: // it may be the only copy: treat it as a new file
 		ap.dropDisk(in.path)
 	case rec.Disk().Kind != merkle.Dir:
 		rec.Ignored, rec.Behind = true, true
@@ -113,8 +113,8 @@ func (ap *applier) applyWithheld(in *incoming, plan reconcile.Plan) {
 	}
 }
 
-// needsRuleFile reports whether in deletes a rule file that is still needed. That is so if a file or link is to replace
-// a directory above it, but the directory has to stay because of files that the rule file ignores.
+// needsRuleFile reports whether in deletes a file of ignore rules that is still needed. That is so if a file or link is
+// to replace a directory above it, but the directory has to stay because of files that the rule file ignores.
 func (ap *applier) needsRuleFile(in *incoming) bool {
 	if in.theirs.Live() || !catalog.IsRuleFile(in.path) {
 		return false

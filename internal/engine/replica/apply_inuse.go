@@ -36,7 +36,8 @@ func (ap *applier) checkUnused(path string, e *merkle.Entry, probe inuse.Probe) 
 	return probe.Check(path)
 }
 
-// checkPut returns an error if the put would displace an open file, or create a journal beside an open database.
+// checkPut returns an error if the change on disk would replace or remove an open file, or create a journal beside an
+// open database.
 func (ap *applier) checkPut(put *placer.Put) error {
 	does := put.Action()
 	switch displaces := does == placer.Swap || does == placer.Remove; {
@@ -53,7 +54,8 @@ func (ap *applier) checkPut(put *placer.Put) error {
 	return nil
 }
 
-// openFileObstacle returns the result of checkOpenFiles as an obstacle, which is zero if the step s can go ahead.
+// openFileObstacle returns what the step s has to wait for because a file is open, here or on the sender. The obstacle
+// is zero if the step can go ahead.
 func (ap *applier) openFileObstacle(in *incoming, s reconcile.Step) obstacle {
 	err := ap.checkOpenFiles(in, s)
 	if o, ok := errors.AsType[obstacle](err); ok || err == nil {
@@ -79,7 +81,7 @@ func (ap *applier) checkOpenFiles(in *incoming, s reconcile.Step) error {
 	why, reported := ap.waits.Reported(in.path)
 	fetchesPlainly := s.Do == reconcile.DoFetch && s.Plan == reconcile.Plan{Entry: in.theirs} && !in.own
 	switch database := ap.backlog.databaseOf(in.path); {
-	case fetchesPlainly && reported && why.Peer == "": // it is downloaded, so that other peers can get it
+	case fetchesPlainly && reported && why.Peer == "": // download it, so that other peers can get it
 	case database != "":
 		return ap.checkJournal(in, database, s)
 	case s.Plan.Copy != nil, s.Do == reconcile.DoLockForMerge:

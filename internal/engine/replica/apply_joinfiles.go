@@ -24,8 +24,8 @@ import (
 // This file renames them to conflict copies before the folder's version is put in place. The scanner finds that like a
 // user's rename, also after a crash.
 
-// setAsideJoinFiles renames the local files that are in the way of the step s. It returns an obstacle until the renames
-// are both on disk and in the tree.
+// setAsideJoinFiles is for a node that is joining a folder. It renames the local files that are in the way of the step
+// s to conflict copies. It returns an obstacle until the renames are both on disk and in the tree.
 func (ap *applier) setAsideJoinFiles(in *incoming, s reconcile.Step) error {
 	if s.Do != reconcile.DoPut || in.own || !in.theirs.Live() || !ap.newcomer.Contested(in.path) {
 		return nil

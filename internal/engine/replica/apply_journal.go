@@ -48,7 +48,7 @@ func (ap *applier) moveJournalsAlong(path string, e *merkle.Entry) {
 }
 
 // moveJournals renames the journals of database that chosen selects, so that they belong to the conflict copy at
-// copyPath. It stops at a journal that a program has open.
+// copyPath. It stops at the first journal that a program has open.
 func (ap *applier) moveJournals(database, copyPath string, chosen func(journal string, info safefs.Info) bool) {
 	for _, journal := range appfiles.Journals(database) {
 		info, err := ap.root.Lstat(journal)
@@ -283,7 +283,8 @@ func (ap *applier) copyDatabase(database, copyPath string) error {
 	return nil
 }
 
-// dismissJournals moves the held journals of a database to the history, before p gives the database another content.
+// dismissJournals moves a database's journals whose local changes are held back to the history, before p gives the
+// database another content.
 func (ap *applier) dismissJournals(p *placer.Prepared) error {
 	replaces := p.Does == placer.Create || p.Does == placer.Swap && (!p.HasOld || p.Old != p.Entry.Content)
 	if !replaces || ap.paths.count(onHold) == 0 && ap.backups.Mismatch.Kind == 0 {
@@ -303,8 +304,8 @@ func (ap *applier) dismissJournals(p *placer.Prepared) error {
 	return nil
 }
 
-// dismissJournal moves the held journal at path to the history, unless it has the synced content. If the journal has a
-// synced version, that is fetched afterwards.
+// dismissJournal moves the database journal at path to the history if its local change is held back, unless it has the
+// synced content. If the journal has a synced version, that is fetched afterwards.
 func (ap *applier) dismissJournal(path string) error {
 	h, synced := ap.at(path).held, ap.tree.Get(path).Live()
 	if h.ofCopy() && h.attrs == nil && synced {
@@ -317,7 +318,7 @@ func (ap *applier) dismissJournal(path string) error {
 		return err
 	}
 	if !synced {
-		ap.dismiss(path) // ends the hold
+		ap.dismiss(path) // forgets the held change
 		return nil
 	}
 	h.note(&change{path: path})

@@ -24,8 +24,8 @@ func (ap *applier) keepsWork(path string) bool {
 	return ap.o.Mode == Receive && h.staysHeld() && !h.copied && reconcile.IsLocalWork(path, ap.tree.Get(path), h.attrs)
 }
 
-// keepLocalWork is called before a put. If the put would displace local work, it sets that work aside, or makes the put
-// keep it as a conflict copy.
+// keepLocalWork is called before put changes a path on disk. If that would replace a user's edits on a receive-only
+// node, it makes a conflict copy of them, or has put make one.
 func (ap *applier) keepLocalWork(put *placer.Put) error {
 	if ap.o.Mode != Receive || ap.paths.count(onHold) == 0 || put.InPlace {
 		return nil
@@ -40,13 +40,13 @@ func (ap *applier) keepLocalWork(put *placer.Put) error {
 	if ap.keepsWork(put.Path) && !merkle.SameContent(put.Entry, &merkle.Entry{Attributes: *h.attrs}) {
 		put.CopyPath = reconcile.OwnCopyPath(put.Path, ap.self, ap.catalog.Stamps.Spend())
 	} else if h.staysHeld() && put.Expect.Kind == merkle.File {
-		return ap.verifyHeldUnchanged(h) // it may have become such work
+		return ap.verifyHeldUnchanged(h) // the user may have edited the file since it was scanned
 	}
 	return nil
 }
 
-// keepLocalDir renames the directory that put removes to a conflict copy, if it contains local work. A synced directory
-// that a peer has merely deleted stays where it is.
+// keepLocalDir renames the directory that put removes to a conflict copy, if it contains a user's unsent edits. A
+// synced directory that a peer has merely deleted stays where it is.
 func (ap *applier) keepLocalDir(put *placer.Put) error {
 	dir, covers := put.Path, folder.Below(put.Path)
 	stays := !put.Entry.Live() && (!ap.at(dir).held.local() || ap.tree.Get(dir).IsDir())
@@ -85,8 +85,8 @@ func (ap *applier) setAsideLocal(path string) error {
 	return nil
 }
 
-// keepLocalDatabase makes a conflict copy of a whole database with its journals, if path is one of these files and any
-// of them has local work. The files are of use only together.
+// keepLocalDatabase makes a conflict copy of a whole database with its journals, if path is one of these files and a
+// user has edited any of them on this receive-only node. The files are of use only together.
 func (ap *applier) keepLocalDatabase(path string) error {
 	u, role := appfiles.Of(path, appfiles.ByName)
 	if u.Kind != appfiles.SQLite || role == appfiles.Other {
@@ -114,7 +114,8 @@ func (ap *applier) keepLocalDatabase(path string) error {
 	return nil
 }
 
-// reportLocalCopy writes to the log and the audit that the local work at path was kept as copyPath.
+// reportLocalCopy writes to the log and the audit that a user's edit at path, on a receive-only node, was kept as the
+// conflict copy copyPath.
 func (ap *applier) reportLocalCopy(path, copyPath string) {
 	ap.log.Warn("changed both here and on another machine: this node is receive-only, so its version is kept as a copy that is not sent",
 		"path", path, "copy", copyPath)

@@ -13,7 +13,8 @@ import (
 // synced, such as ignored or held ones. It then has the flag keptNonEmpty. scan_nonemptydirs.go notices when those
 // files are gone.
 
-// removeDeletedDir removes a directory that is deleted in the tree, if it is empty or holds only its old rule file.
+// removeDeletedDir removes a directory that is deleted in the tree, if it is empty or contains only its old
+// .resonateignore.
 func (ap *applier) removeDeletedDir(dir string) error {
 	file := merkle.Join(dir, ignore.Name)
 	entries, err := ap.root.ReadDir(dir)
@@ -42,8 +43,8 @@ func (ap *applier) keepNonEmptyDir(dir string) {
 		"remove it if you no longer need its contents")
 }
 
-// findLeft resumes the pending deletions of an earlier run. It marks the directories that have a record, but no live
-// entry.
+// findLeft resumes the deletions of directories that an earlier run could not finish. It marks the directories that
+// have a record, but no live entry.
 func (ap *applier) findLeft() {
 	for path := range ap.catalog.RecordsWhere(func(rec *catalog.Record) bool { return rec.Kind == merkle.Dir }) {
 		if !ap.tree.Get(path).Live() {

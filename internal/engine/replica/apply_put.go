@@ -20,9 +20,9 @@ import (
 // at the path, and records the result: the steps prepare and swap of apply.go. Uploads, merges and repairs use puts
 // too.
 
-// newPut returns the put that changes path to e. content is the new file, and may be nil. The put expects the recorded
-// file at path, or a held change. If e was merged from a local change, over is that change, and the put expects its
-// file. Otherwise over is nil.
+// newPut describes the change on disk (the put) that gives path the entry e. content is the new file, and may be nil.
+// The put expects the recorded file at path, or a held change. If e was merged from a local change, over is that
+// change, and the put expects its file. Otherwise over is nil.
 func (ap *applier) newPut(path string, e *merkle.Entry, content *placer.Content, over *change) placer.Put {
 	mine, held := ap.tree.Get(path), ap.at(path).held
 	put := placer.Put{Path: path, Entry: e, Content: content, Expect: ap.catalog.LastDisk(path)}
@@ -60,14 +60,16 @@ func (ap *applier) sameOnDisk(path string, e *merkle.Entry, over *change) bool {
 	return mine != nil && ap.catalog.CurrentDisk(path).Kind == e.Kind && merkle.SameContent(mine, e)
 }
 
-// putMetadata gives the file at path, which has the content of e, the metadata of e. over is as for newPut.
+// putMetadata gives the file at path, which has the content of e, the metadata of e. over is the local change that e
+// was merged from, or nil.
 func (ap *applier) putMetadata(path string, e *merkle.Entry, over *change) error {
 	put := ap.newPut(path, e, nil, over)
 	put.InPlace = true
 	return ap.put(put)
 }
 
-// put prepares, flushes and commits a put without returning to the loop. A displaced file goes to the history.
+// put makes one change on disk, and blocks the loop while its intent and content are flushed. A replaced file goes to
+// the history.
 func (ap *applier) put(put placer.Put) error {
 	p, ready, err := ap.preparePut(put, ap.flushNow)
 	if !ready {
@@ -76,8 +78,8 @@ func (ap *applier) put(put placer.Put) error {
 	return ap.commitPut(&p, func(d placer.Displaced) { ap.keepDisplaced(d) })
 }
 
-// preparePut checks that a put can go ahead, logs its intent, and calls flush if it needs one. ready reports whether p
-// may be committed now.
+// preparePut checks that a change on disk can go ahead, logs its intent, and calls flush if the intent must be durable
+// first. ready reports whether the change p may be made now.
 func (ap *applier) preparePut(put placer.Put, flush flushFunc) (p placer.Prepared, ready bool, err error) {
 	if err := ap.checkPut(&put); err != nil {
 		return placer.Prepared{Put: put}, false, err
@@ -114,8 +116,8 @@ func (ap *applier) preparePut(put placer.Put, flush flushFunc) (p placer.Prepare
 	return p, ready, err
 }
 
-// commitPut changes the path on disk, and updates its record. It passes a displaced file to keep. A new inode inherits
-// its directory's group and default ACL.
+// commitPut changes the path on disk, and updates its record. It passes a replaced or removed file to keep. A new inode
+// inherits its directory's group and default ACL.
 func (ap *applier) commitPut(p *placer.Prepared, keep func(placer.Displaced)) error {
 	before := ap.catalog.LastDisk(p.Path).Inode
 	err := ap.commitSteps(p, keep)
@@ -130,8 +132,8 @@ func (ap *applier) commitPut(p *placer.Prepared, keep func(placer.Displaced)) er
 	return err
 }
 
-// commitSteps commits p. A put that changes a directory into a file, or the reverse, takes two steps. After the
-// removal, commitSteps prepares p again for the creation, and commits that too.
+// commitSteps makes the prepared change p on disk. Turning a directory into a file, or the reverse, takes two steps:
+// after the removal, commitSteps prepares p again for the creation, and makes that too.
 func (ap *applier) commitSteps(p *placer.Prepared, keep func(placer.Displaced)) (err error) {
 	switch p.Does {
 	case placer.Nothing:
@@ -253,8 +255,8 @@ func (ap *applier) commitMetadata(p *placer.Prepared) error {
 	return nil
 }
 
-// recordPartialMetadata records the mode and attributes that a failed put has already changed, so that they do not look
-// like a user's change. had and left describe the file before and after the attempt.
+// recordPartialMetadata records the mode and attributes that a failed attempt to apply a version has already changed,
+// so that they do not look like a user's change. had and left describe the file before and after the attempt.
 func (ap *applier) recordPartialMetadata(path string, had, left index.Disk) {
 	rec := ap.catalog.Record(path)
 	if rec == nil || rec.Kind != left.Kind || rec.Inode != left.Inode {
@@ -287,8 +289,8 @@ func (ap *applier) putFailed(path string, res placer.Result, err error) error {
 	return err
 }
 
-// keepDisplaced moves a displaced file to its conflict copy if d names one, and otherwise to the history. If it has
-// made a copy, it returns the copy's stat and true.
+// keepDisplaced moves a file that was just replaced or removed to its conflict copy if d names one, and otherwise to
+// the history. If it has made a copy, it returns the copy's stat and true.
 func (ap *applier) keepDisplaced(d placer.Displaced) (info safefs.Info, copied bool) {
 	ap.readOnly.UndoAt(d.Temp)
 	ap.history.Interrupted(d.Path)

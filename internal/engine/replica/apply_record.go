@@ -30,8 +30,9 @@ func (ap *applier) noteOwnWrite(path string, d index.Disk) {
 	}
 }
 
-// lookedAfter returns the time at which a file's attributes count as read, for a put that began at then. It is at most
-// half of changecheck.Racy later, because a user may have changed the attributes while a slow put was still running.
+// lookedAfter returns the time at which a file's attributes count as read, if putting it in place began at then. It is
+// at most half of changecheck.Racy later, because a user may have changed the attributes while a slow swap was still
+// running.
 func lookedAfter(then time.Time) int64 {
 	return min(time.Now().UnixNano(), then.Add(changecheck.Racy/2).UnixNano())
 }
@@ -55,8 +56,9 @@ func (ap *applier) recordPlaced(disk *index.Disk, info safefs.Info) {
 	}
 }
 
-// rereadForPatch schedules a read of a file that has just replaced another, if it is large enough to be patched. The
-// read clears the mark of recordPlaced, which would keep the file's next version from being a patch.
+// rereadForPatch schedules a read of a file that has just replaced another, if it is large enough to be patched. A
+// newly placed file is not trusted to have its recorded content until it is read, and its next version could not be
+// built by patching.
 func (ap *applier) rereadForPatch(path string, d index.Disk) {
 	if d.Size >= historydir.MinDeltaSize && d.Size < longFile && !ap.tick.IsCoarse() && !ap.o.Lazy {
 		ap.reread.AfterTick(path, time.Now().Add(time.Duration(ap.tick)))
@@ -101,8 +103,9 @@ func (ap *applier) noteNewID(path string) {
 	}
 }
 
-// spareBlocks returns the block list of the large file that p is about to move to the history, where it can be the
-// spare for a later patch. It returns nil unless the file certainly has the recorded content.
+// spareBlocks returns the block list of the large file that p is about to move to the history, where it can be patched
+// into a later version, which saves writing a whole file. It returns nil unless the file certainly has the recorded
+// content.
 func (ap *applier) spareBlocks(p *placer.Put) merkle.BlockList {
 	path := p.Path
 	if p.Expect.Size < historydir.MinDeltaSize || p.CopyPath != "" || ap.at(path).is(unpublished) || ap.uncertain() {

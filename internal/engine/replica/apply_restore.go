@@ -24,8 +24,8 @@ func (ap *applier) putBack(temp, p string) error {
 	return err
 }
 
-// swapInOrCopy calls swapIn. If temp cannot be renamed to p's file system, it swaps in a copy, leaves temp where it is,
-// and returns true. remove labels the removal of the copy after a failure.
+// swapInOrCopy moves temp to p, and the old file to the history. If temp cannot be renamed to p's file system, it swaps
+// in a copy, leaves temp where it is, and returns true. remove labels the removal of the copy after a failure.
 func (ap *applier) swapInOrCopy(remove safefs.Label, temp, p string) (copied bool, err error) {
 	if err = ap.placer.InWritable(p, func() error { return ap.swapIn(temp, p) }); !errkind.Is(err, syscall.EXDEV) {
 		return false, err
@@ -43,6 +43,6 @@ func (ap *applier) swapInOrCopy(remove safefs.Label, temp, p string) (copied boo
 
 // swapIn moves temp to p, with the metadata that a new file inherits there, and the old file to the history.
 func (ap *applier) swapIn(temp, p string) error {
-	_ = ap.metadata.InheritRestored(temp, p, time.Now()) // before it is visible; inheritRestored tries again, and reports
+	_ = ap.metadata.InheritRestored(temp, p, time.Now()) // inheritRestored retries this, and reports a failure
 	return ap.placer.Direct.SwapIn(temp, p, ap.inheritRestored)
 }

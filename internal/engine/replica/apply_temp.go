@@ -18,7 +18,8 @@ import (
 // node finds that out by trying, and sets the flag noRenames. A new file is then first copied to a temporary file
 // beside its path, and a displaced file is copied to the history afterwards.
 
-// dropFetched removes the fetched files that still wait when Run ends. The next run reuses only large ones.
+// dropFetched removes the downloaded files that are not applied yet when Run ends, except large ones, which the next
+// run reuses.
 func (ap *applier) dropFetched() {
 	for _, queue := range ap.paths.queues() {
 		for _, in := range queue {
@@ -74,7 +75,8 @@ func (ap *applier) prepareAcrossDevices(p *placer.Prepared, cause error) (err er
 	return err
 }
 
-// isQueued reports whether p applies a version from the queue of its path. Only such a put is retried after a failure.
+// isQueued reports whether p applies a version from the queue of its path. Only then is the change retried after a
+// failure.
 func (ap *applier) isQueued(p *placer.Prepared) bool {
 	at := ap.at(p.Path)
 	return at.rebase == nil && slices.ContainsFunc(at.incoming, func(in *incoming) bool { return &in.content == p.Content })

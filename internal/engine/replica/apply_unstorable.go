@@ -72,7 +72,8 @@ func (ap *applier) reportUnstorable(at string, o *unstorable.NameConflict) {
 	ap.reportPartial(o.Path, "not stored here: "+o.Cause(), o.Remedy())
 }
 
-// retryUnstorable queues the unstorable entries whose obstacle may be gone.
+// retryUnstorable queues the entries that this disk could not store, if the reason, such as a clashing name, may be
+// gone.
 func (ap *applier) retryUnstorable() {
 	if ap.paths.count(vacated) > 0 {
 		for path, p := range ap.paths.with(unstorableName) {
@@ -93,14 +94,14 @@ func (ap *applier) retryUnstorable() {
 
 var errNameReserved = errors.New("another spelling of its name has only just been freed, and a program may be saving that file")
 
-// takesReservedName reports whether the unstorable version in would take a name that a user has only just freed. It has
-// to wait then, because an editor may be in the middle of saving that file.
+// takesReservedName reports whether in, whose name has clashed with another on this disk, would take that name just
+// after a user has freed it. It has to wait then, because an editor may be in the middle of saving that file.
 func (ap *applier) takesReservedName(in *incoming, f *reconcile.Facts, now time.Time) bool {
 	return f.LocalState.Unstorable && !f.LocalState.Refused && in.theirs.Live() && ap.unstorable.IsReserved(ap.at(in.path).clashesWith, now)
 }
 
-// retryClashing queues the unstorable entries that clashed with the name which in has just freed. The acknowledgement
-// of in waits until they are in place.
+// retryClashing queues the entries that this disk could not store because they clashed with the name which in has just
+// freed. The acknowledgement of in waits until they are in place.
 func (ap *applier) retryClashing(in *incoming) {
 	if !ap.at(in.path).is(vacated) {
 		return

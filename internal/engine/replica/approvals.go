@@ -39,8 +39,9 @@ type approvals struct {
 	// bursts has the sizes of the held bursts: see approvals_shrunk.go.
 	bursts            heldBursts
 	generationChecked generationCheck
-	// heldForDisk counts the newly held files that reportMissingDisk has not reported yet.
+	// heldForDisk counts the changed files that are held back because a disk may have dropped out or returned, and that
+	// are not reported yet.
 	heldForDisk int
-	// diskReason is why the last of those files was held.
+	// diskReason is why the last file that heldForDisk counts was held back.
 	diskReason index.HoldReason
 }

@@ -15,8 +15,8 @@ import (
 //
 // planner_adopt.go makes the peer's versions wait until the local files are read, and scan_adopt.go orders the reads.
 
-// adoptFound adopts a newly found path if the first incoming version at that path is equal to it, and reports whether
-// it did.
+// adoptFound records a newly found path under the first incoming version at that path if the two are equal, so that
+// nothing is published or downloaded. It reports whether it did.
 func (av *approvals) adoptFound(c *change) bool {
 	at, dir := av.at(c.path), dirOf(c.path)
 	in := at.first()
@@ -35,8 +35,9 @@ func (av *approvals) adoptFound(c *change) bool {
 	return true
 }
 
-// adoptBundles adopts the files of a newly read subtree that equal the files in the peer's bundles. plain has the
-// sorted indexes into t.Results of the candidates. It returns the indexes of those that were not adopted.
+// adoptBundles records the files of a newly read subtree under the peer's versions (adopts them), if they equal the
+// files in the peer's bundles. plain has the sorted indexes into t.Results of the candidates. It returns the indexes of
+// those that were not adopted.
 func (av *approvals) adoptBundles(t *subtree, plain []int) (left []int) {
 	if !av.scanner.isReadForAdoption(t) {
 		return plain
@@ -50,8 +51,8 @@ func (av *approvals) adoptBundles(t *subtree, plain []int) (left []int) {
 	return left
 }
 
-// adoptBundle does the work of adoptBundles for one directory. jobs has indexes into t.Results, in the order of the
-// files' names.
+// adoptBundle records the files of dir that equal those in the peer's bundle under the peer's versions, and returns the
+// other jobs. jobs has indexes into t.Results, in the order of the files' names.
 func (av *approvals) adoptBundle(t *subtree, dir string, jobs []int) (left []int) {
 	in := av.at(dir).first()
 	if in == nil || in.bundle == nil || av.planner.leader(in) == nil || av.tree.Kind(dir) != merkle.Dir {

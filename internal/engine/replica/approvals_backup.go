@@ -17,18 +17,19 @@ import (
 // local changes are then judged as possible old copies: outdated files that the backup has brought back. This file
 // decides when the generation is checked, and when the mismatch ends. approvals.go explains holds.
 
-// generationCheck records when the folder's generation was last checked, so that watchForRestore reads it at most once
-// in a turn.
+// generationCheck records when the folder's generation number, which reveals a restored backup, was last checked, so
+// that watchForRestore reads it at most once in a turn.
 type generationCheck struct {
 	inThisTurn bool
 	at         time.Time
 }
 
-// generationInterval is how often the generation is checked while nothing changes, if the loop is awake.
+// generationInterval is how often the folder's generation number is checked for a restored backup while nothing
+// changes, if the loop is awake.
 const generationInterval = markerInterval / 2
 
-// watchForRestore runs before the change c is judged. It checks the generation, and shows c to backupguard, because a
-// restore tool may replace users' files before it reaches the generation file.
+// watchForRestore runs before the change c is judged. It checks the folder's generation number for a restored backup,
+// and shows c to backupguard, because a restore tool may replace users' files before it reaches the generation file.
 func (av *approvals) watchForRestore(c *change) {
 	if !av.catalog.Scanned() {
 		return
@@ -42,8 +43,8 @@ func (av *approvals) watchForRestore(c *change) {
 	}
 }
 
-// checkGeneration checks whether the folder has got an older generation. If so, it judges the accepted but unpublished
-// changes again, because they may have come from the backup too.
+// checkGeneration checks whether the folder has got an older generation number, which means that a backup was restored.
+// If so, it judges the accepted but unpublished changes again, because they may have come from the backup too.
 func (av *approvals) checkGeneration(now time.Time) {
 	av.generationChecked = generationCheck{inThisTurn: true, at: now}
 	if !av.backups.NoticeRestore(now) {
@@ -58,7 +59,7 @@ func (av *approvals) checkGeneration(now time.Time) {
 }
 
 // checkForRestoredBackup runs once in each turn, after publishing. It expires backupguard's timeouts, checks the
-// generation when that is due, and advances the mismatch.
+// folder's generation number when that is due, and continues the handling of a backup that was detected.
 func (av *approvals) checkForRestoredBackup(now time.Time) {
 	av.backups.NoteSynced()
 	wait, waits := av.backups.Expire(now)
@@ -79,9 +80,10 @@ func (av *approvals) checkForRestoredBackup(now time.Time) {
 	}
 }
 
-// settleMismatch advances the check for a restored backup. It marks the scan as finished once all files are hashed, and
-// clears the mismatch once none of its changes is held. If the index is older than the folder, it first waits until a
-// peer has the same tree, because only then is it known which files the peers have newer versions of.
+// settleMismatch advances the check for a restored backup. A mismatch is the recorded finding that the folder or the
+// index is older than expected. settleMismatch marks its scan as finished once all files are hashed, and clears it once
+// none of its changes is held back. If the index is older than the folder, it first waits until a peer has the same
+// tree, because only then is it known which files the peers have newer versions of.
 func (av *approvals) settleMismatch() {
 	switch m := &av.backups.Mismatch; {
 	case m.Kind == 0 || av.backups.Restoring() || av.backlog.busy(scanning|reconcile.Hashing):

@@ -20,7 +20,8 @@ import (
 //
 // A burst is only recognized once it is large, so its first changes may be published already: see approvals_sent.go.
 
-// A burstGuard is a reconcile.Guard with the state that checkBurst keeps between turns.
+// A burstGuard detects a burst: so many deletions and rewrites in a short time that they may be an accident. It adds to
+// reconcile.Guard the state that is kept between turns.
 type burstGuard struct {
 	reconcile.Guard
 	// lastFound is when the last deletion or rewrite was found.
@@ -32,16 +33,17 @@ type burstGuard struct {
 	// drainedUpTo is the time up to which the loop has received all events.
 	drainedUpTo time.Time
 
-	// waits is true if the last verdict was Postpone.
+	// waits is true if the last check has postponed the changes, to see whether more follow.
 	waits bool
-	// began is when the current changes were first judged.
+	// began is when the current deletions and rewrites were first checked for a burst.
 	began time.Time
-	// stampBefore is the last stamp that this node had issued at that time.
+	// stampBefore is the last stamp that this node had issued when the current changes were first checked.
 	stampBefore merkle.Stamp
 }
 
 // checkBurst decides whether the unpublished deletions and rewrites in guarded are published, postponed or held.
-// counted has those that the verdict counts: with Hold they are the burst, and with Go they count towards a later one.
+// counted has the changes that the decision rests on. If they are held, they are the burst of suspiciously many
+// changes. If they are published, they count towards a later burst.
 func (av *approvals) checkBurst(guarded []*change, now time.Time) (_ reconcile.Verdict, counted []*change) {
 	if !av.guard.waits {
 		av.guard.began, av.guard.stampBefore = now, av.catalog.Stamps.Last()
@@ -107,8 +109,8 @@ func (av *approvals) notRoutine(guarded []*change) (rest []*change, busy bool) {
 	return rest, busy
 }
 
-// countForGuard counts the changes in guarded, and the held changes that belong to the same burst, for
-// reconcile.Guard.Judge.
+// countForGuard counts the unpublished deletions and rewrites in guarded, and the held changes that belong with them,
+// so that reconcile.Guard.Judge can decide whether they are too many.
 func (av *approvals) countForGuard(guarded []*change, now time.Time) reconcile.Waiting {
 	if len(guarded) == 0 {
 		return reconcile.Waiting{} // not worth counting the folder's files
@@ -237,8 +239,9 @@ func (av *approvals) notMoved(guarded []*change) (out []*change) {
 	return out
 }
 
-// countingForLater returns those of the passed changes that count towards a later burst. Renames and git's routine work
-// do not. Finding those is expensive, so all changes count while they are too few to matter.
+// countingForLater returns which of the deletions and rewrites that may be published now still count when later ones
+// are checked for a burst. Renames and git's routine work do not. Finding those is expensive, so all changes count
+// while they are too few to matter.
 func (av *approvals) countingForLater(passed []*change, w reconcile.Waiting) []*change {
 	if !av.guard.Many(w) {
 		return passed

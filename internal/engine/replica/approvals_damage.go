@@ -24,9 +24,10 @@ import (
 //  3. A file that differs from its synced entry is held as damaged. Its synced content is restored, from memory if
 //     it is still there, and otherwise from a peer.
 
-// rereadState is the progress of that recovery. The files that may be damaged are in ledger.reread.
+// rereadState is the progress of checking files for damage after a flush to disk has failed. The files that have to be
+// read again are in ledger.reread.
 type rereadState struct {
-	// unsynced is true if a sync has failed, and no commit has succeeded since.
+	// unsynced is true if a flush to disk has failed, and no commit to the index has succeeded since.
 	unsynced bool
 	// reading is true while a worker reads the files that may be damaged.
 	reading bool
@@ -41,8 +42,8 @@ type syncError struct {
 func (e *syncError) Error() string { return fmt.Sprintf("sync %s: %v", e.dir, e.cause) }
 func (e *syncError) Unwrap() error { return e.cause }
 
-// synced is called with the result of each commit to the index, and the changes in it. It marks their files as suspect
-// after a failed sync, and starts to read them after a successful commit.
+// synced is called with the result of each commit to the index, and the changes in it. After a failed flush to disk, it
+// marks their files as possibly damaged. After a successful commit, it starts to read the marked files again.
 func (av *approvals) synced(err error, changes []index.Change) {
 	d := &av.rereads
 	if _, ok := errors.AsType[*syncError](err); ok {
@@ -99,7 +100,7 @@ func (av *approvals) rereadSuspects() {
 	})
 }
 
-// trust removes path from the files that are suspect because of a failed sync.
+// trust removes path from the files that may be damaged because a flush to disk has failed.
 func (av *approvals) trust(path string) {
 	av.reread.Remove(path, reread.FailedSync)
 	av.markChanged(path)

@@ -38,7 +38,8 @@ func (av *approvals) isBack(h *heldChange, c *change) bool {
 	return (h.ofBurst() || h.ofCopy()) && c.attrs != nil && mine.Live() && c.attrs.Kind == mine.Kind && !av.isDestructive(c)
 }
 
-// beginHold holds c for the reason that package triage has found. If why.Reverting is set, it also starts to undo c.
+// beginHold keeps the change c from being published, for the reason that package triage has found. If why.Reverting is
+// set, it also starts to undo c.
 func (av *approvals) beginHold(c *change, why hold.Hold) {
 	if av.o.Mode == Receive && !why.Reverting {
 		av.holdLocal(c, why)
@@ -97,7 +98,7 @@ func (av *approvals) choose(paths []string) map[string]bool {
 	return chosen
 }
 
-// release ends the hold of a path, queues its change for publishing, and returns the change. There are three
+// release queues the change that was held back at path for publishing, and returns it. There are three
 // exceptions. A receive-only node drops the change, and holds it again at the next scan. A path that clashes with an
 // unselected repository or database is reported. A file that has the name of an unselected version becomes a conflict
 // copy.
@@ -183,8 +184,8 @@ func (av *approvals) staysHeldDuringUndo(h *heldChange, c *change) bool {
 	return false
 }
 
-// leaveToUser ends the hold of a path and leaves the local file as it is: it cancels any restore of the synced version,
-// and the file no longer counts as damaged.
+// leaveToUser forgets that the change at path is held back, and leaves the local file as it is: it cancels any restore
+// of the synced version, and the file no longer counts as damaged.
 func (av *approvals) leaveToUser(path string) {
 	av.dropHold(path)
 	av.backlog.withdraw(path)

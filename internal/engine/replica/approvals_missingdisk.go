@@ -7,7 +7,8 @@ import (
 // This file reports the changes that are held because a disk of a pool may have dropped out or returned. Packages
 // capacity and ctimecheck detect that, and approvals.go explains holds.
 
-// reportMissingDisk reports those changes in one message, when no scan is due that could find more of them.
+// reportMissingDisk reports the changes that are held back because a disk may have dropped out or returned. It uses one
+// message, when no scan is due that could find more of them.
 func (av *approvals) reportMissingDisk() {
 	if av.scanner.scanIsDue() {
 		return

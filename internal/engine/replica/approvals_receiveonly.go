@@ -17,7 +17,7 @@ var errOnlyReceives = errors.New("this node is receive-only, and sends no change
 
 var errGuestApproves = fmt.Errorf("%w, so it sends no changes: undo them with resonate held revert, or copy the files elsewhere", members.ErrGuest)
 
-// holdLocal holds a change on a receive-only node.
+// holdLocal records a local change on a receive-only node as held, so that it is listed but never published.
 func (av *approvals) holdLocal(c *change, why hold.Hold) {
 	av.clearSuspect(c.path)
 	av.completeChange(c)

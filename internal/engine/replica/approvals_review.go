@@ -12,7 +12,7 @@ import (
 // This file connects package firstscan, which reviews the changes from before the daemon's start as a whole. If several
 // files have gone back to earlier versions, they may come from a backup, and are held. approvals.go explains holds.
 
-// A reviewHost implements firstscan.Host.
+// A reviewHost implements firstscan.Host, for the review of the changes that were made while the daemon was stopped.
 type reviewHost struct{ av *approvals }
 
 // Reading reports whether path is being read for a change that the review has to wait for.
@@ -41,8 +41,8 @@ func (h reviewHost) Candidates() (files []firstscan.File) {
 	return files
 }
 
-// Reviewed holds the files that have gone back, unless they have changed again, and retries the incoming versions that
-// waited for the review.
+// Reviewed keeps the files that have gone back to earlier versions from being published, unless they have changed
+// again. It then retries the incoming versions that waited for the review.
 func (h reviewHost) Reviewed(back []firstscan.File) {
 	av := h.av
 	goneBack := hold.New(index.HeldGoneBack, time.Now())

@@ -15,8 +15,9 @@ import (
 // those too. Package burstundo keeps the list of these sent changes. This file adds to the list, and passes the user's
 // decisions on. approvals_burst.go detects the burst, and replica_burstundo.go restores the files.
 
-// noteSent adds deletions and rewrites that are about to be published to the list. It leaves out those of the first
-// scan: they were judged as a whole, so no later burst includes them.
+// noteSent remembers deletions and rewrites that are about to be published, so that a revert can undo them if they turn
+// out to be the start of a burst. It leaves out those of the first scan: they were judged as a whole, so no later burst
+// includes them.
 func (av *approvals) noteSent(changes []*change, now time.Time) {
 	if len(changes) == 0 || av.guard.Burst == (reconcile.Burst{}) {
 		return
@@ -37,7 +38,7 @@ func (av *approvals) noteSent(changes []*change, now time.Time) {
 	av.logIfUnsaved(av.sent.List.Sent(sent, began, now))
 }
 
-// deletedDirs returns the deletions of directories among some changes. The guard does not count those.
+// deletedDirs returns the deletions of directories among some changes. They do not count towards a burst.
 func (av *approvals) deletedDirs(changes []*change) (dirs []*change) {
 	for _, c := range changes {
 		if c.attrs == nil && !c.burstChecked && av.tree.Kind(c.path) == merkle.Dir {
@@ -47,7 +48,7 @@ func (av *approvals) deletedDirs(changes []*change) (dirs []*change) {
 	return dirs
 }
 
-// logIfUnsaved logs a failure to save the list. The list in memory stays valid.
+// logIfUnsaved logs a failure to save the list of a burst's published changes. The list in memory stays valid.
 func (av *approvals) logIfUnsaved(err error) {
 	if err != nil {
 		av.log.Debug("cannot save the sent part of a burst: after a restart, only resonate restore has it", "cause", err)
@@ -65,9 +66,9 @@ func (av *approvals) isBurstDeletion(path string) bool {
 	return h.ofBurst() && h.attrs == nil
 }
 
-// revertSent schedules the undo of the sent changes at and below paths, and returns their number. If endsBurst is true,
-// nothing of the burst needs approval any more, and all its sent changes are undone. rewrites says whether the held
-// part has rewrites: see burstundo.List.Revert.
+// revertSent schedules the undo of a burst's changes at and below paths that were published before it was recognized,
+// and returns their number. If endsBurst is true, nothing of the burst needs approval any more, and all its sent
+// changes are undone. rewrites says whether the held part has rewrites: see burstundo.List.Revert.
 func (av *approvals) revertSent(paths []string, endsBurst, rewrites bool) int {
 	if endsBurst {
 		paths = []string{""}
@@ -78,8 +79,8 @@ func (av *approvals) revertSent(paths []string, endsBurst, rewrites bool) int {
 	return n
 }
 
-// approveSent keeps the sent changes at and below paths from being undone. It returns how many of them were scheduled
-// for an undo.
+// approveSent keeps the already published changes of a burst, at and below paths, from being undone. It returns how
+// many of them were scheduled for an undo.
 func (av *approvals) approveSent(paths []string) int {
 	if len(paths) == 0 {
 		return 0
@@ -89,8 +90,9 @@ func (av *approvals) approveSent(paths []string) int {
 	return n
 }
 
-// expireSentChanges drops the sent changes that no revert can cover any more, and starts the scheduled undos. It does
-// nothing until the first scan has found the last run's holds again, since the burst would look decided.
+// expireSentChanges forgets the published deletions and rewrites that no revert of a burst can cover any more, and
+// starts the scheduled undos. It does nothing until the first scan has found the last run's holds again, since the
+// burst would look decided.
 func (av *approvals) expireSentChanges(now time.Time) {
 	if !av.catalog.Scanned() || av.review.Open() || av.paths.count(onHoldBefore) > 0 {
 		return

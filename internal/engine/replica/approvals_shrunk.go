@@ -15,10 +15,12 @@ import (
 // releases the rest when that is small in comparison. A user's partial approval or revert is no shrinking: the rest
 // then counts as a whole burst. approvals_burst.go detects bursts.
 
-// shrinkPause is the time from the last decrease in the number of holds until the remaining ones are judged.
+// shrinkPause is the time from the last decrease in the number of held changes until the rest of a burst is checked for
+// whether it still needs approval.
 const shrinkPause = 3 * time.Second
 
-// heldBursts is the state of judgeShrunkBursts.
+// heldBursts tracks the sizes of the bursts of deletions and rewrites that await approval, so that the rest of a burst
+// can be published once most of its files are back or ignored.
 type heldBursts struct {
 	// sizes has the original size of each held burst.
 	sizes hold.Sizes
@@ -43,8 +45,8 @@ func (av *approvals) burstSizes() hold.Sizes {
 	return sizes
 }
 
-// measureBursts makes the current sizes of the held bursts their original sizes. It is called at the start, and after a
-// user's decision.
+// measureBursts records the current size of each held burst as the size from which its shrinking is measured. It is
+// called at the start, and after a user's decision.
 func (av *approvals) measureBursts() { av.bursts.sizes = av.burstSizes() }
 
 // noteBurst records the size of a newly held burst, and keeps the original sizes of the older ones.

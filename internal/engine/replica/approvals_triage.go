@@ -12,7 +12,8 @@ import (
 // publishing, or ignores, holds, undoes or adopts it. Package triage has the rules, and approvals.go explains the
 // states.
 
-// triageFound judges the changes that were found since its last call. Judging one may find more, which it judges too.
+// triageFound decides for each local change that was found since its last call whether it may be published. That may
+// find more changes, which it decides too.
 func (av *approvals) triageFound() {
 	for i := 0; i < len(av.findings); i++ {
 		c := av.findings[i]
@@ -102,7 +103,8 @@ func (av *approvals) forTriage(c *change) triage.Change {
 	}
 }
 
-// withhold asks package triage about c, and carries out the verdict. It returns true if c is not to be published.
+// withhold asks package triage whether the local change c may be published, and carries out the answer. It returns true
+// if c is not to be published.
 func (av *approvals) withhold(c *change) bool {
 	av.watchForRestore(c)
 	rules := av.triage()
@@ -120,7 +122,7 @@ func (av *approvals) withhold(c *change) bool {
 		av.recordAsFound(c)
 	case triage.Evict:
 		av.dropDisk(c.path)
-		av.markMissing(c.path) // if it is pinned, or is needed at once
+		av.markMissing(c.path) // the file is fetched again if it is pinned, or is needed at once
 	case triage.Record:
 		av.recordAsDownloaded(c)
 	case triage.Clash:

@@ -12,8 +12,8 @@ import (
 // The files of a git repository or a database are only of use together, so they are held as a whole. hold.Units has the
 // rules, and this file applies them. approvals.go explains holds.
 
-// holdUnits holds the accepted changes whose repository or database has since got a held file. It repeats until nothing
-// changes, because each new hold can extend to further files.
+// holdUnits holds back the unpublished changes in each git repository or database in which another file's change is
+// held back. It repeats until nothing changes, because each new hold can extend to further files.
 func (av *approvals) holdUnits() {
 	rules := av.triage()
 	for before := 0; before != av.paths.count(onHold); {

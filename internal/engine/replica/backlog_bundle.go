@@ -43,7 +43,8 @@ func (b *inBundle) overlaps(c *inBundle) bool {
 	return b.spans(c.files[0].Name, c.files[len(c.files)-1].Name)
 }
 
-// spans reports whether the range of names in b, which may be nil, meets the range from first to last.
+// spans reports whether the range from the first to the last file name in b overlaps the range from first to last. b
+// may be nil.
 func (b *inBundle) spans(first, last string) bool {
 	return b != nil && b.files[0].Name <= last && first <= b.files[len(b.files)-1].Name
 }
@@ -84,11 +85,12 @@ func (bl *backlog) attach(in *incoming, b *inBundle) {
 	}
 }
 
-// detach undoes attach, and returns the bundle. The caller must apply or queue the files, unless they are obsolete.
+// detach takes the bundle off in, the queued version of its directory, and returns it. The caller must apply or queue
+// the files, unless they are obsolete.
 func (bl *backlog) detach(in *incoming) *inBundle {
 	b := in.bundle
 	in.bundle = nil
-	// The files count as applied. If they are not, enqueueEach revokes the proofs that relied on them.
+	// The files count as applied. If they are not, enqueueEach makes the repository's other versions wait again.
 	b.order.Remove(true)
 	delete(bl.bundlesIn, in)
 	bl.bundledContents = nil
@@ -97,8 +99,8 @@ func (bl *backlog) detach(in *incoming) *inBundle {
 }
 
 // openBundle detaches the bundle of the version, if it has one, and queues its files as separate versions. If the
-// directory was renamed meanwhile, the files are dropped instead. An applyGroup that contains the directory is
-// dissolved later.
+// directory was renamed meanwhile, the files are dropped instead. A group that is assembling the directory is dissolved
+// later.
 func (bl *backlog) openBundle(in *incoming) {
 	if in.bundle == nil {
 		return
@@ -109,7 +111,8 @@ func (bl *backlog) openBundle(in *incoming) {
 	}
 }
 
-// enqueueEach queues the files of b at paths as separate versions. They share acks, which must already count them.
+// enqueueEach queues the files of b at paths as separate versions. They share the acknowledgements acks, whose counters
+// must already include them.
 func (bl *backlog) enqueueEach(b *inBundle, paths []string, acks []ack) {
 	if b.order != nil {
 		bl.inbox.Invalidate(b.paths[0])

@@ -9,7 +9,7 @@ import (
 // This file finds out what an unpublished local change waits for: a move, a lock, or a check for a restored backup. The
 // answers become facts of the path (backlog_facts.go).
 
-// awaitsMove reports whether the local change at path is part of a move, or may turn out to be.
+// awaitsMove reports whether the local change at path is part of a rename, or may turn out to be.
 func (bl *backlog) awaitsMove(path string) bool {
 	return bl.renames.Covers(path) || bl.at(path).is(provisional) || bl.goneDirs.byPath[path] != nil || bl.provisionalDirAt(path) != ""
 }

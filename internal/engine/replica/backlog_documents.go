@@ -47,8 +47,9 @@ func (bl *backlog) ownToken(path string) (_ merkle.Token, held bool) {
 	return merkle.Token(l.Token), l.Free || bl.locks != nil && bl.locks.Check(onePath(path), l.Token)
 }
 
-// noteUndoneRemoval handles the opposite case of keepDocument: this node has deleted or renamed a file that a peer's
-// user has locked. If the incoming version is that user's and brings the file back, unlockedMoves is notified.
+// noteUndoneRemoval handles the case that this node has deleted or renamed a file that a peer's
+// user has locked. If the incoming version is that user's and brings the file back, it records that the deletion or
+// rename was undone.
 func (bl *backlog) noteUndoneRemoval(in *incoming) {
 	v := in.theirs.Version
 	if v.Locked == 0 || v.Author == bl.self || bl.locks == nil {

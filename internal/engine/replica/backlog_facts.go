@@ -12,7 +12,8 @@ import (
 // This file gathers the facts from which reconcile.Next decides the next step of a path. It has only the cheap facts,
 // which are in memory, and changes nothing. planner_facts.go adds the expensive ones on request.
 
-// facts returns the facts of path, whose state is p, including those of its first incoming version.
+// facts returns what reconcile.Next needs to know of path and of its first incoming version, as far as that is in
+// memory. p is the path's state.
 func (bl *backlog) facts(path string, p *pathState, now time.Time) reconcile.Facts {
 	f := bl.localFacts(path, p, now)
 	if in := p.first(); in != nil {

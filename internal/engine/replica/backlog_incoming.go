@@ -29,7 +29,7 @@ type incoming struct {
 	inBatch    *inBatch  // the batch that it belongs to, or nil
 	bundle     *inBundle // for a directory: the attached bundle, or nil; see backlog_bundle.go
 	bundled    bool      // the version is a file from an opened bundle
-	further    bool      // it repeats a directory's version only to carry a bundle: see receive_morebundles.go
+	further    bool      // it repeats a directory's version only to carry one more bundle
 
 	order    *unitorder.Item // its place among the versions of its repository or database, or nil
 	database merkle.Hash     // the announced digest of its database's versions: see unitorder.Digest
@@ -56,8 +56,8 @@ type incoming struct {
 	away    string // the temporary name for the file that the version displaces
 
 	// For a content that no peer supplies: see backlog_lost.go.
-	reported  bool      // the status shows the problem
-	givenUp   bool      // the user has accepted the loss
+	reported  bool      // the status shows that its content is missing
+	givenUp   bool      // the user has accepted the loss of its content
 	dependent bool      // the version is given up because another of its repository or database was
 	earlier   *incoming // the fallback: the latest earlier version that a peer can supply, or nil
 
@@ -81,10 +81,10 @@ type phase uint8
 const (
 	phaseQueued   phase = iota // none: the version waits for its next step
 	phaseCopying               // a worker copies its content beside its path
-	phasePatching              // a worker patches the spare file: see receive_patch.go
+	phasePatching              // a worker patches an older copy of the file: see receive_patch.go
 	phaseStaged                // it belongs to a group, which puts it in place
-	phaseFlushing              // its intent and content are being flushed
-	phaseFlushed               // the flush has just ended, so it can be applied in this turn
+	phaseFlushing              // its intent and content are being flushed to disk
+	phaseFlushed               // the flush to disk has just ended, so it can be applied in this turn
 )
 
 // inProgress reports whether a version waits for work that goes on in the background.
@@ -117,7 +117,8 @@ func (in *incoming) source(e *merkle.Entry) *peer {
 	return in.from[len(in.from)-1]
 }
 
-// announcer returns the first of announcers, or nil.
+// announcer returns the first peer that has announced the version, or whose tree has revealed the deletion. It returns
+// nil if there is none.
 func (in *incoming) announcer() *peer {
 	if len(in.from) == 0 {
 		return in.forgottenBy

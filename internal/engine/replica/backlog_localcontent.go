@@ -9,8 +9,8 @@ import (
 // This file lets a user repair a missing content without a peer, by putting the file back or by creating another in its
 // place. backlog_sources.go tells how a content comes to be missing.
 
-// offerContent is called when the local file has been hashed. It retries the versions that have found no peer with that
-// content, and lets them copy it from file.
+// offerContent is called when the local file at the path file has been hashed. It retries the incoming versions that
+// have found no peer with the same content, and lets them copy it from file.
 func (bl *backlog) offerContent(file string, content merkle.Hash, blocks merkle.BlockList) {
 	for path := range bl.fetcher.Paths(content) {
 		in := bl.at(path).first()

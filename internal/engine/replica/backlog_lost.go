@@ -47,7 +47,7 @@ func remedyForUnavailable(holders, outdated []string) string {
 	return connect + ", or " + other + "; to give this version up, see: resonate lost"
 }
 
-// maxHolders is how many members a remedy names.
+// maxHolders is how many members the advice about a missing content names as places to get it.
 const maxHolders = 3
 
 // holdersOf names the members that are not connected and may have the content of the version, beginning with its
@@ -199,14 +199,15 @@ func (bl *backlog) forgetResolved() {
 	}
 }
 
-// isOver reports whether the list's item for path is obsolete. That is so if no work is pending there, and either the
-// file was put back while the daemon was stopped, or no other member is left to announce the version again.
+// isOver reports whether path no longer belongs in the list of missing contents. That is so if no work is pending
+// there, and either the file was put back while the daemon was stopped, or no other member is left to announce the
+// version again.
 func (bl *backlog) isOver(path string) bool {
 	isBack := bl.search.lost.StateOf(path, bl.tree.Get(path)) != "" && bl.catalog.CurrentDisk(path).Kind == merkle.File
 	return !bl.at(path).is(inbound|unpublished) && (isBack || len(bl.otherMembers()) == 0)
 }
 
-// lostAt returns an error if a lost content keeps a covered path from being synced.
+// lostAt returns an error if a path that covers selects cannot be synced because no member has its content.
 func (bl *backlog) lostAt(covers func(string) bool) error {
 	for _, v := range bl.search.lost.All() {
 		if in := bl.at(v.Path).first(); covers(v.Path) && bl.staysLost(in) {
@@ -232,8 +233,8 @@ func (in *incoming) awaitsSource() bool {
 	return in != nil && in.obstacle.why == reconcile.ForSource && !in.content.Ready()
 }
 
-// isOnlyDemanded reports whether a lazy node downloads in only because the file is demanded (mountview_demands.go). The
-// download is canceled when the demand ends.
+// isOnlyDemanded reports whether a lazy node downloads in only because a program, a peer or read-ahead has asked for
+// the file (mountview_demands.go). The download is canceled when that request ends.
 func (bl *backlog) isOnlyDemanded(in *incoming) bool {
 	return in.own && bl.at(in.path).is(demanded) && !bl.staysWanted(in.path, in.theirs)
 }
@@ -246,15 +247,17 @@ type previous struct {
 	synced merkle.Hash
 }
 
-// previousVersions has the previous versions of a lazy node, by path. Only the loop uses it.
+// previousVersions remembers, by path, the earlier versions of files that a lazy node has not downloaded. The mount
+// shows one while no peer can supply the synced version. Only the loop uses it.
 type previousVersions struct {
 	known map[string]previous
-	// read has the paths whose previous version a program may have open.
+	// read has the paths at which a program may have the earlier version open, in place of the synced one.
 	read map[string]bool
 }
 
-// notePrevious records old as the previous version of path, if this node is lazy and old is an ancestor of synced with
-// another content. The caller knows that a peer is likely to have the content of old.
+// notePrevious records old as the version that the mount shows at path while no peer can supply synced. It does so only
+// if this node is lazy, and old is an ancestor of synced with another content. The caller knows that a peer is likely
+// to have the content of old.
 func (bl *backlog) notePrevious(path string, old, synced *merkle.Entry) {
 	isFile := func(e *merkle.Entry) bool { return e.Live() && e.Kind == merkle.File }
 	if !bl.o.Lazy || !isFile(old) || !isFile(synced) || old.Content == synced.Content {

@@ -53,7 +53,7 @@ func (bl *backlog) awaitPath(in *incoming, path string, now time.Time) {
 	in.obstacle.path = path
 	other := bl.at(path)
 	if first := other.first(); first != nil && first.failed() {
-		in.obstacle.stuck = true // as stuck as that
+		in.obstacle.stuck = true // the version that it waits for is stuck too
 	}
 	if why, ok := bl.waits.Reported(path); ok && path != in.path {
 		bl.waits.Note(in.path, in.theirs.Version.Vector, why, now)

@@ -113,7 +113,8 @@ func (bl *backlog) syncedVersion(path string) *incoming {
 	return &incoming{path: path, theirs: e, want: want, own: true, receivedAt: time.Now()}
 }
 
-// withdraw removes the synced version of path from its queue, and discards what was fetched for it.
+// withdraw cancels the download or restore of the synced version of path: it removes that version from the queue, and
+// discards what was fetched for it.
 func (bl *backlog) withdraw(path string) {
 	for _, in := range slices.Clone(bl.at(path).incoming) {
 		if in.own {
@@ -235,7 +236,7 @@ func (bl *backlog) fetchAbsent(path string) {
 	bl.enqueue(bl.syncedVersion(path))
 }
 
-// fetchMarked calls fetchAbsent for the paths that have the mark mustFetch, and clears the mark.
+// fetchMarked queues the synced versions that are marked as possibly missing on disk (mustFetch), and clears the marks.
 func (bl *backlog) fetchMarked() {
 	for _, path := range bl.paths.sorted(mustFetch) {
 		bl.paths.unmark(path, mustFetch)

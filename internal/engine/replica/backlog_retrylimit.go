@@ -16,7 +16,8 @@ const (
 	// futileOwner differs from syncOwner, because each scan of a path clears the problem of that owner.
 	futileOwner problems.Owner = "futile"
 
-	// futileToReport is the number of attempts before the report. They take about six seconds.
+	// futileToReport is how often a version may find its path changed, without a scan finding the change, before that
+	// is reported. They take about six seconds.
 	futileToReport = 13
 	futilePause    = 30 * time.Second
 )
@@ -48,7 +49,7 @@ func (bl *backlog) countFutile(in *incoming, cause error, now time.Time) {
 	}
 }
 
-// endFutile clears the problem that countFutile has reported for the version, if any.
+// endFutile clears the report, if any, that the version keeps failing although no local change is found.
 func (bl *backlog) endFutile(in *incoming) {
 	if in.futile.n >= futileToReport {
 		bl.problems.Clear(futileOwner, in.path)

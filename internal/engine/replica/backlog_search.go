@@ -31,9 +31,10 @@ type searchState struct {
 	lost     *replication.LostList
 	previous previousVersions
 	contents contentCounts
-	// missed has the contents of the versions that unavailableFiles has paused.
+	// missed has the contents that no peer could supply, and whose versions are no longer retried.
 	missed map[merkle.Hash]bool
-	// found has the contents from missed that have since appeared in the folder. retryFound retries their versions.
+	// found has the contents that no peer could supply, and that have since appeared in the folder. retryFound retries
+	// their versions.
 	found    []merkle.Hash
 	noSearch bool // for tests: behave like a release that does not search
 }
@@ -45,7 +46,7 @@ type searchedFor struct {
 	content merkle.Hash
 }
 
-// maxSearched limits the entries of searchState.searched.
+// maxSearched limits how many results of peers' searches for a content are remembered.
 const maxSearched = 1024
 
 // mayBeNameOnly reports whether the content of the version may exist only under another name. That is so if all its

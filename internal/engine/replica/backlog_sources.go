@@ -41,8 +41,8 @@ type availability struct {
 	letsPass bool
 }
 
-// supplyOf returns the availability that follows from p's announcement a. A lazy peer is assumed to lack the contents
-// that other nodes have made, unless it says that it has them cached.
+// supplyOf returns what p's announcement a says about whether p can send the content. A lazy peer is assumed to lack
+// the contents that other nodes have made, unless it says that it has them cached.
 func (bl *backlog) supplyOf(p *peer, a *syncproto.Announcement) (s availability) {
 	switch e := a.Entry; {
 	case e.Kind != merkle.File || e.Size == 0 || a.Supply == syncproto.SupplyCached:

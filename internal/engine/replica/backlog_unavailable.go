@@ -15,7 +15,8 @@ import (
 // announces the file if it gets it later (package replication). The pause also ends when a peer connects, the members
 // change, another version of the path is queued, or the content appears in the folder.
 
-// unavailableFiles tracks the reported versions for which no peer is asked any more.
+// unavailableFiles tracks the incoming versions whose content is reported as missing, and for which no peer is asked
+// any more.
 type unavailableFiles struct {
 	bl     *backlog
 	paused map[*incoming]bool
@@ -23,8 +24,8 @@ type unavailableFiles struct {
 	members int
 }
 
-// unavailableTime is how long such a version is paused. The pause has a limit because a peer may get the content under
-// a name that this node does not sync.
+// unavailableTime is how long a version whose content no peer has is not retried. The pause has a limit because a peer
+// may get the content under a name that this node does not sync.
 const unavailableTime = time.Hour
 
 // retryWith retries all incoming versions, because p has become a possible source. A store reconnects all the time, so
@@ -105,7 +106,7 @@ func (u *unavailableFiles) retryFound() {
 	}
 }
 
-// retry resumes the version if pause has paused it. in may be nil.
+// retry resumes the version if its retries were stopped because no peer had its content. in may be nil.
 func (u *unavailableFiles) retry(in *incoming) {
 	if u.paused[in] {
 		delete(u.paused, in)
@@ -114,8 +115,9 @@ func (u *unavailableFiles) retry(in *incoming) {
 	}
 }
 
-// review makes the receiver examine the paused versions again, without ending their pauses. It is called when a peer
-// has the same tree as this node. That peer no longer has these versions, so they may be obsolete.
+// review makes the receiver examine again the versions that are paused for lack of a source, without ending their
+// pauses. It is called when a peer has the same tree as this node. That peer no longer has these versions, so they may
+// be obsolete.
 func (u *unavailableFiles) review() {
 	for in := range u.paused {
 		u.bl.resume(in.path)

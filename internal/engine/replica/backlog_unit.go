@@ -61,7 +61,8 @@ func (bl *backlog) joinUnit(in *incoming) {
 }
 
 // leaveUnit removes the version from the order of its unit, and tells the Inbox whether the tree now includes the
-// version. If it does not, the versions that waited for the version lose their proofs.
+// version. If it does not, the versions that waited for it need a new confirmation that their peer has announced all
+// that they depend on.
 func (bl *backlog) leaveUnit(in *incoming) {
 	if in.order != nil {
 		mine := bl.tree.Get(in.path)
@@ -69,9 +70,9 @@ func (bl *backlog) leaveUnit(in *incoming) {
 	}
 }
 
-// isEmptyLogOfAbsent reports whether the only queued version of path is a new, empty write-ahead log that waits for a
-// proof from absent peers. A program that only reads a database leaves such a log. It has no commits, so no program
-// here needs to wait for it.
+// isEmptyLogOfAbsent reports whether the only queued version of path is a new, empty write-ahead log that waits for
+// absent peers to confirm that they have announced all of the database's files. A program that only reads a database
+// leaves such a log. It has no commits, so no program here needs to wait for it.
 func (bl *backlog) isEmptyLogOfAbsent(path string, now time.Time) bool {
 	queue := bl.at(path).incoming
 	if _, isLog := appfiles.DatabaseOfLog(path); !isLog || len(queue) != 1 || bl.tree.Get(path).Live() {
@@ -120,17 +121,18 @@ func (v unitVersion) stays() bool {
 	return mine == nil || v.in.theirs.Version.Vector.Covers(mine.Version.Vector)
 }
 
-// provableBy reports whether p can still be asked for the version's proof.
+// provableBy reports whether p can still be asked to confirm that it has announced all that the version depends on.
 //
-// p must be connected. It also does not count if the version has lost a proof and p seems to have the same tree as this
-// node. The data that the version needs was then dropped for that reason, and p sends a new root only after the
-// versions that waited for the data are dropped too.
+// p must be connected. It also does not count if an earlier confirmation has become invalid and p seems to have the
+// same tree as this node. The data that the version needs was then dropped for that reason, and p sends a new root only
+// after the versions that waited for the data are dropped too.
 func (v unitVersion) provableBy(p *peer) bool {
 	lostData := v.in.order.Invalidated() && p.NeedsComparison() && p.Root == v.bl.tree.Root().State
 	return v.bl.peers[p.ID] == p && !lostData
 }
 
-// amendFacts adjusts t, the facts of the version, for the order of its unit.
+// amendFacts adjusts t, the facts of the version, for the order in which the files of its repository or database must
+// be applied.
 func (v unitVersion) amendFacts(t *reconcile.Incoming) {
 	bl, in := v.bl, v.in
 	t.Early, t.Overtaken = in.order.Waits(), t.Overtaken && !v.stays()
@@ -155,8 +157,8 @@ func (v unitVersion) amendFacts(t *reconcile.Incoming) {
 	}
 }
 
-// A unitQuestion implements unitorder.Question. It gets the proofs for a unit by sending barriers to the peers that
-// have announced its versions.
+// A unitQuestion implements unitorder.Question. It sends barriers to the peers that have announced versions of a
+// repository or database. Their answers confirm that they have announced all that those versions depend on.
 type unitQuestion struct {
 	bl   *backlog
 	unit appfiles.Unit
@@ -168,7 +170,7 @@ func (bl *backlog) askAboutUnit(u appfiles.Unit) unitorder.Question {
 	return unitQuestion{bl, u, make(map[*peer][]*barriers.Barrier)}
 }
 
-// Add picks a responsive peer to ask about v, and reports whether there is one.
+// Add picks a responsive peer to ask whether it has announced all that v depends on, and reports whether there is one.
 func (q unitQuestion) Add(v unitorder.Version) bool {
 	peers := v.(unitVersion).in.announcers()
 	i := slices.IndexFunc(peers, q.responds)
@@ -245,8 +247,8 @@ type recordedFile struct {
 	disk index.Disk
 }
 
-// hasDatabaseAt is IsDatabase with a cache, because the loop asks at each step of a journal. It remembers the last
-// database that it found, until that file's record changes.
+// hasDatabaseAt reports whether the file at path is an SQLite database. It caches the answer, because the loop asks at
+// each step of a journal. It remembers the last database that it found, until that file's record changes.
 func (bl *backlog) hasDatabaseAt(path string) bool {
 	file := recordedFile{path, bl.catalog.CurrentDisk(path)}
 	if file == bl.lastDatabase && file.disk.Kind == merkle.File && !bl.at(path).is(onHold) {

@@ -22,15 +22,15 @@ import (
 // withheldFiles asks the peers why a content cannot be fetched. At most one round of questions is pending at a time.
 type withheldFiles struct {
 	bl *backlog
-	// due has the versions for the next round of questions.
+	// due has the versions for which all peers are to be asked next whether they have the content.
 	due    map[*incoming]bool
 	asking bool
 }
 
-// missed is called when a fetch or, if searched is set, a search for the version has found no source. It schedules the
-// question to all peers. While a supplier is connected, the first failures do not count, because it has usually
-// replaced the version and is about to say so. A conflict copy may be this machine's own work, so it is searched for
-// first.
+// missed is called when a fetch or, if searched is set, a search for the version has found no source. It schedules
+// asking all peers whether they have the content. While a supplier is connected, the first failures do not count,
+// because it has usually replaced the version and is about to say so. A conflict copy may be this machine's own work,
+// so it is searched for first.
 func (w *withheldFiles) missed(in *incoming, searched bool) {
 	_, isCopy := reconcile.ParseCopy(in.path)
 	switch {
@@ -40,7 +40,8 @@ func (w *withheldFiles) missed(in *incoming, searched bool) {
 	}
 }
 
-// inquire asks all peers about the due versions, in the background, and passes the answers to decide.
+// inquire asks all peers, in the background, whether they have the contents that could not be fetched, and passes the
+// answers to decide.
 func (w *withheldFiles) inquire() {
 	if w.asking || len(w.due) == 0 {
 		return
@@ -97,8 +98,9 @@ func (w *withheldFiles) decide(in *incoming, found replication.Sources) {
 	bl.unavailable.pause(in, found)
 }
 
-// yieldsTo reports whether the synced version of the path is withheld and conflicts with the incoming version. If so,
-// the incoming version replaces it without a conflict copy, because only the withholding node has the content for one.
+// yieldsTo reports whether the synced version of the path conflicts with the incoming version, and is withheld: the
+// nodes with its content ignore the path. If so, the incoming version replaces it without a conflict copy, because only
+// the withholding node has the content for one.
 func (w *withheldFiles) yieldsTo(in *incoming) bool {
 	if !w.bl.catalog.IsWithheld(in.path) || in.withheld || !in.theirs.Live() {
 		return false
@@ -117,8 +119,8 @@ func (w *withheldFiles) hasJournal(path string) bool {
 }
 
 // needsData reports whether the version deletes data of a git repository in which other changes by the same author are
-// withheld. The withheld files may be what replaces that data, as a pack replaces loose objects, so the local copy is
-// still needed.
+// withheld: no peer sends them, because it ignores them. Those files may be what replaces that data, as a pack replaces
+// loose objects, so the local copy is still needed.
 func (w *withheldFiles) needsData(in *incoming) bool {
 	bl := w.bl
 	if len(bl.catalog.Withheld()) == 0 || in.theirs.Live() || bl.o.Mode != Both {
@@ -146,8 +148,9 @@ func (w *withheldFiles) addHolder(in *incoming, p *peer) {
 	}
 }
 
-// retry tries to fetch the withheld file at path from p. If the file does not belong on this disk, retry only clears
-// its mark, and the file is fetched in the usual way once it is wanted.
+// retry tries to fetch from p a file that was withheld, because the nodes that had it ignored it. If the file does not
+// belong on this disk, retry only forgets that it was withheld, and the file is fetched in the usual way once it is
+// wanted.
 func (w *withheldFiles) retry(path string, p *peer) {
 	bl := w.bl
 	ignored := bl.catalog.Ignores(path, false) && !bl.rules.Unindexed(path, false)
@@ -166,7 +169,8 @@ func (w *withheldFiles) retry(path string, p *peer) {
 	}
 }
 
-// retryAll tries to fetch all withheld files from p, which has just connected.
+// retryAll asks p, which has just connected, for all files that no peer has sent because those that had them ignored
+// them.
 func (w *withheldFiles) retryAll(p *peer) {
 	for path := range w.bl.catalog.Withheld() {
 		w.retry(path, p)

@@ -29,7 +29,8 @@ const (
 	flowing = reconcile.Hashing | reconcile.Publishing | reconcile.Receiving
 	// changing is the work that changes the tree or the disk without further input.
 	changing = scanning | flowing | reconcile.RepairingMetadata | relinking
-	// unsettled adds the deleted directories that are still on disk, whose fate may depend on further versions.
+	// unsettled is all work that changes the tree or the disk, and also the deleted directories that are still on disk,
+	// whose fate may depend on further versions.
 	unsettled = changing | reconcile.Settling
 )
 
@@ -44,9 +45,9 @@ var workIndexes = [...]struct {
 	{reconcile.Settling, deletePending}, {reconcile.RepairingMetadata, metadataDiffers},
 }
 
-// pending yields the paths that have work of the given kinds left, each with its next step. The step is based on the
-// cheap facts only, so it may be DoExamine. A path may be yielded once for each of its flags. If covers is not nil, it
-// selects the paths.
+// pending yields the paths that have work of the given kinds left, each with its next step. The step is based only on
+// the facts that are in memory, so it may be DoExamine. A path may be yielded once for each of its flags. If covers is
+// not nil, it selects the paths.
 func (bl *backlog) pending(kinds reconcile.Work, covers func(string) bool) iter.Seq2[*pathState, reconcile.Step] {
 	return func(yield func(*pathState, reconcile.Step) bool) {
 		now := time.Now()

@@ -16,18 +16,19 @@ import (
 // the folder yet.
 type Expectations struct{ lz *lazyFiles }
 
-// Expectations returns the folder's expected versions.
+// Expectations gives access to the versions that this node has heard of, and that are not in the folder yet.
 func (lz *lazyFiles) Expectations() Expectations { return Expectations{lz} }
 
-// An Expected describes an expected version. Its Kind is merkle.Tombstone if the path is about to be deleted.
+// An Expected describes a peer's version that this node has heard of, and that is not in the folder yet. Its Kind is
+// merkle.Tombstone if the path is about to be deleted.
 type Expected struct {
 	Placeholder
 	// Replaces is true if the version is another file than the one that has the name now, and not an edit of it.
 	Replaces bool
 }
 
-// show starts to track expected versions, and asks the peers for advance notice of their changes. The loop calls
-// changed with the paths whose expected version has changed.
+// show starts to track the versions that are on their way (expected), and asks the peers for advance notice of their
+// changes. The loop calls changed with the paths whose expected version has changed.
 func (x Expectations) show(changed func(paths []string)) {
 	lz := x.lz
 	lz.loop.Post(func() {
@@ -37,10 +38,10 @@ func (x Expectations) show(changed func(paths []string)) {
 	})
 }
 
-// Idle reports that nothing is expected, and that Reads need not be called.
+// Idle reports that no peer's version is on its way, and that Reads need not be called.
 func (x Expectations) Idle() bool { return x.lz.closeToOpen.Idle() }
 
-// At returns the version that is expected at a path, or nil.
+// At returns the peer's version that is on its way to a path, or nil.
 func (x Expectations) At(path string) *Expected {
 	v := x.lz.closeToOpen.At(path)
 	if v == nil {

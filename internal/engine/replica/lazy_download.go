@@ -28,7 +28,7 @@ func (lz *lazyFiles) Fetch(ctx context.Context, path string) error {
 	return lz.awaitContent(ctx, path, 0)
 }
 
-// awaitContent implements Fetch. ahead is added to demand.ahead: it is 1 if the caller reads the file during the
+// awaitContent implements Fetch. ahead is 1 if the caller reads the file during the
 // download, and otherwise 0. When the last waiting caller gives up, the download is canceled.
 func (lz *lazyFiles) awaitContent(ctx context.Context, path string, ahead int) error {
 	var d *demand

@@ -23,8 +23,8 @@ func (h cacheHost) FetchPinned(path string) { h.lz.fetchPinned(path) }
 func (h cacheHost) TempName() string        { return h.lz.folder.TempName() }
 func (h cacheHost) Flush() error            { return h.lz.flusher.Now() }
 
-// Downloading returns the total sizes of the demanded files: those that somebody waits for, and those that are only
-// read ahead.
+// Downloading returns the total sizes of the files that are being downloaded on demand: those that somebody waits for,
+// and those that are only read ahead.
 func (h cacheHost) Downloading() (needed, ahead int64) {
 	for _, p := range h.lz.paths.with(demanded) {
 		switch in := p.first(); {

@@ -17,7 +17,8 @@ import (
 // which the disk lacks, also after a restart. An older version stays in the plain folder meanwhile, and its presence is
 // catalog.Behind.
 
-// takeEntryAfter is how long a version must have been queued before its entry is taken. Most versions arrive sooner.
+// takeEntryAfter is how long a version must have been queued before it may enter the tree without its content, so that
+// a program in the mount can rename or delete it. Most versions arrive sooner.
 const takeEntryAfter = 250 * time.Millisecond
 
 // maySupply reports whether a peer is likely to send the content of e. If its writer has a session, the writer must be
@@ -29,7 +30,8 @@ func (lz *lazyFiles) maySupply(e *merkle.Entry, now time.Time) bool {
 	return anyKey(lz.peers, func(id merkle.NodeID) bool { return !lz.peers[id].Silence.Absent(now) })
 }
 
-// takeEntries takes the entries of the covered paths that wait for nothing but their transfers.
+// takeEntries puts the incoming versions of the covered paths into the tree without their contents, if they wait for
+// nothing but their transfers. Programs in the mount can then rename or delete them at once.
 func (lz *lazyFiles) takeEntries(covers func(string) bool) {
 	now := time.Now()
 	var paths []string
@@ -49,8 +51,8 @@ func (lz *lazyFiles) takeEntries(covers func(string) bool) {
 	lz.closeToOpen.Update()
 }
 
-// tryTakeEntry takes the entry of in, the first version of its path, if that is safe, and queues its download. If a
-// later version has overtaken in, it drops in instead.
+// tryTakeEntry puts in, the first version of its path, into the tree without its content if that is safe, and queues
+// its download. If a later version has overtaken in, it drops in instead.
 func (lz *lazyFiles) tryTakeEntry(in *incoming, now time.Time) {
 	if lz.o.Mode != Both || !in.awaitsBytes() || !in.standsAlone() {
 		return
@@ -84,8 +86,8 @@ func (lz *lazyFiles) takeEntry(in *incoming) {
 	lz.receiver.endIncoming(in)
 }
 
-// isRemovable reports whether a program may delete the file that is expected at path without waiting for it. Its entry
-// is then taken and deleted in one step.
+// isRemovable reports whether a program may delete the file that is expected at path without waiting for it. The
+// version then enters the tree without its content, and is deleted in the same step.
 //
 // That is allowed in more cases than tryTakeEntry accepts. A file of a batch, or one with hard links, may be removed,
 // because the other files end up as if it had been deleted after its arrival. A file of a database or repository may

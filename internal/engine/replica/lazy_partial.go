@@ -33,9 +33,10 @@ func (lz *lazyFiles) partialReader(host partial.Host) *partial.Reader {
 	return &partial.Reader{Loop: lz.loop, Sessions: lz.sessions, Receiver: lz.backlog.transfers, Host: host, Log: lz.log}
 }
 
-// Read is Await for a program that only reads. It returns nil if the version is in the folder, or will not come. If the
-// transfer takes long, it returns the partial file and its attributes as soon as reading can begin. The loop then calls
-// placed when that version, or an edit of it, is in the folder.
+// Read waits for the version that is on its way to path, on behalf of a program that only reads. It returns nil if the
+// version is in the folder, or will not come. If the transfer takes long, it returns the partial file and its
+// attributes as soon as reading can begin. The loop then calls placed when that version, or an edit of it, is in the
+// folder.
 func (x Expectations) Read(ctx context.Context, path string, placed func(path string)) (*PartialFile, *Placeholder, error) {
 	lz := x.lz
 	host := &arrivingHost{partialHost: partialHost{lz}}
@@ -57,12 +58,13 @@ func (x Expectations) Read(ctx context.Context, path string, placed func(path st
 // readAfter is how long a version must have been queued before programs read its partial file.
 const readAfter = time.Second
 
-// An arrivingHost is the partial.Host for one program that reads an expected version. Unlike partialHost, it does not
-// use peers that have stopped answering.
+// An arrivingHost is the partial.Host for one program that reads a peer's version while it is still being transferred.
+// Unlike partialHost, it does not use peers that have stopped answering.
 type arrivingHost struct {
 	partialHost
 	probes barriers.Prober
-	// proof is a probe of the sources. An answer shows that one of them was reachable after the program's open.
+	// proof is a request that tests whether the peers with the content respond. An answer shows that one of them was
+	// reachable after the program's open.
 	proof *barriers.Barrier
 }
 
@@ -125,7 +127,8 @@ func (h partialHost) Missing(path string) *merkle.Attributes {
 }
 
 // Fits reports whether a file that a program reads is to be stored here. It must fit the disk, and must be pinned or
-// fit the cache. A previous version that is read in place of the current one (mountview_previous.go) is never stored.
+// fit the cache. An earlier version that is read because no peer can supply the current one (mountview_previous.go) is
+// never stored.
 func (h partialHost) Fits(ctx context.Context, path string, size int64) bool {
 	lz := h.lz
 	var pinned, standsIn bool

@@ -96,7 +96,8 @@ func (lz *lazyFiles) RemoveElsewhere(path string) (was bool, err error) {
 	return was, cmp.Or(err, wait)
 }
 
-// removeTimeout is the longest that RemoveElsewhere waits for an incoming version that cannot be removed in flight.
+// removeTimeout is the longest that a deletion in the mount waits for an incoming version that cannot be deleted before
+// it has arrived.
 const removeTimeout = 10 * time.Second
 
 // removeMissing deletes a synced file that is not on this disk. It records the file as being here, so that the scanner

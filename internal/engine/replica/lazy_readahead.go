@@ -15,7 +15,8 @@ import (
 // readAhead is a readahead.Walker with a flag that other goroutines may read.
 type readAhead struct {
 	*readahead.Walker
-	// awaitsOpens is a copy of Walker.AwaitsOpens. While it is false, an open does not involve the loop.
+	// awaitsOpens is true while read-ahead needs to hear of the files that programs open. While it is false, an open
+	// does not involve the loop.
 	awaitsOpens atomic.Bool
 }
 

@@ -33,7 +33,8 @@ func (lz *lazyFiles) Exchange(ctx context.Context, a, b, via string) error {
 	return lz.awaitRename(ctx, b, (&renameOver{lz: lz, from: a, to: b, via: via}).try)
 }
 
-// A renameOver is one call of RenameOver or Exchange.
+// A renameOver is one rename onto an existing name, or one exchange of two names, in the mount, where a file may not be
+// downloaded.
 type renameOver struct {
 	lz       *lazyFiles
 	from, to string

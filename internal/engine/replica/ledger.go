@@ -92,8 +92,8 @@ type ledger struct {
 	// onNewPath is applier.moveJournalsAlong. It runs when a path without a live entry gets a version, because the very
 	// next version may replace the journals.
 	onNewPath func(path string, e *merkle.Entry)
-	// onOwnVersion is backlog.reviewLost. It may have to give up a lost version before this node's new one is
-	// announced.
+	// onOwnVersion is backlog.reviewLost. It runs for each version that this node makes, and may have to give up a
+	// version whose content is lost before the new one is announced.
 	onOwnVersion func(newVersion)
 
 	// What is known of the paths.
@@ -149,7 +149,7 @@ type ledger struct {
 	displaced *inuse.Displaced
 
 	// Local changes that are not published yet.
-	findings  []*change // changes that triageFound has not judged yet
+	findings  []*change // newly found changes that approvals has not checked yet
 	renames   renames.Matcher
 	goneDirs  goneDirs
 	guard     burstGuard
@@ -160,7 +160,7 @@ type ledger struct {
 
 	// After a crash, a failed write or a restored backup.
 	unclean      bool   // the machine may have lost power, and the first scan has not ended
-	uncleanBoot  string // the boot ID that meta stores while unclean is true
+	uncleanBoot  string // the boot ID that is saved in the index while unclean is true
 	lostVersions *lostversions.Tracker
 	reread       reread.Reader
 	rereads      rereadState

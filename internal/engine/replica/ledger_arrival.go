@@ -16,8 +16,8 @@ import (
 // point, or arrival, and the history serves it only versions that ended after that point. This file computes the join
 // points. It also limits how many nodes a folder can admit.
 
-// MemberArrival returns the join point of a member that is admitted now. Only the loop may call it, as in
-// ChangeMembers.
+// MemberArrival returns the join point of a member that is admitted now: the history serves it no version that ended
+// before that point. Only the loop may call it, as in ChangeMembers.
 //
 // A node that is alone and has an empty history has no past to hide, and returns the zero value, which hides nothing.
 // So a node that joins a folder does not restrict the members that were there before it.
@@ -62,7 +62,8 @@ func (ld *ledger) CheckRoom(id members.ID, limit int) error {
 		"copy its files without %s to a new folder, and invite there", count, folder.StateDir)
 }
 
-// GuestArrival returns the join point of a guest that is admitted now.
+// GuestArrival returns the join point of a guest that is admitted now: the history serves it no version that ended
+// before that point.
 func (ld *ledger) GuestArrival() members.JoinPoint {
 	return members.NewArrival(time.Now(), ld.tree.LastDeletions())
 }

@@ -9,7 +9,8 @@ import (
 
 // This file writes the audit records and events that several parts share. replica_audit.go lets callers read them.
 
-// emitHeld sends the event for a change that is held by itself, not as part of a burst.
+// emitHeld sends the event that the local change at path is held back from publishing. The changes of a burst share one
+// event instead.
 func (ld *ledger) emitHeld(path string) {
 	ld.audit.Emit(control.Event{Kind: control.EventHeld, Path: path, Cause: ld.describe(ld.at(path).held).Cause})
 }

@@ -97,7 +97,7 @@ func (ld *ledger) busyWriting(path string) bool {
 // detect each write to the files of a moved directory without reading them.
 func (ld *ledger) ctimesShowWrites() bool { return ld.folder.Volume.StableIDs() && !ld.tick.IsCoarse() }
 
-// uncertain reports whether a failed sync may have lost writes that are not verified yet.
+// uncertain reports whether a failed flush to disk may have damaged files that have not been read again yet.
 func (ld *ledger) uncertain() bool {
 	return ld.rereads.unsynced || ld.reread.Len(reread.FailedSync) > 0
 }

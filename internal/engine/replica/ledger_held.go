@@ -21,14 +21,15 @@ type heldChange struct {
 	copied bool
 }
 
-// note replaces the held change by a newer change of the same path. The hold stays.
+// note replaces the held change by a newer change of the same path, which stays held back for the same reason.
 func (h *heldChange) note(c *change) {
 	c.data = nil // it is not sent, and many changes may be held for long
 	h.copied = h.copied && c.sameContentAs(h.change)
 	h.change = c
 }
 
-// why returns the hold, or the zero Hold if h is nil. The following methods accept nil, too.
+// why returns why and since when the change is held back, or the zero Hold if h is nil. The following methods accept
+// nil, too.
 func (h *heldChange) why() hold.Hold {
 	if h == nil {
 		return hold.Hold{}
@@ -48,7 +49,8 @@ func (h *heldChange) ofCopy() bool { return h.why().Is(hold.OldCopy) }
 // local reports whether a peer's version may replace h without approval, as on a receive-only node.
 func (h *heldChange) local() bool { return h.why().Is(hold.Yields) }
 
-// staysHeld reports whether h is local in that sense, and is not being undone.
+// staysHeld reports whether a peer's version may replace h without approval, as on a receive-only node, and h is not
+// being undone.
 func (h *heldChange) staysHeld() bool { return h.fact() == reconcile.HeldLocal }
 
 // awaitsPeer reports whether h is held until the tree is compared with a peer's, because the index is older than the

@@ -26,13 +26,14 @@ func (ld *ledger) anyNameChanges(path string) bool {
 	return false
 }
 
-// plainlyMatches reports whether disk has the metadata of e, and neither hard links nor an earlier repair need a closer
-// check.
+// plainlyMatches reports whether disk has the metadata of e, and needs no closer check: it has no hard links, and this
+// node has not tried to correct its metadata before.
 func (ld *ledger) plainlyMatches(path string, disk index.Disk, e *merkle.Entry) bool {
 	return e.Link.IsZero() && !ld.links.MayShare(disk.Inode) && !ld.at(path).is(repairTried) && ld.metadata.Matches(disk, e)
 }
 
-// skipRepairCheck exempts a path from scheduleRepairs if disk matches e, and the file has no other name.
+// skipRepairCheck spares a newly recorded path the later comparison of its metadata with its entry, if disk matches e
+// and the file has no other name.
 func (ld *ledger) skipRepairCheck(path string, disk index.Disk, e *merkle.Entry) {
 	if ld.plainlyMatches(path, disk, e) {
 		ld.paths.unmark(path, justRecorded)

@@ -18,7 +18,8 @@ func (t *pathTable) foundGone(path string) bool {
 	return c != nil && c.attrs == nil
 }
 
-// inUnreadDir reports whether a path is in a new directory that waits for the readers. It may have no state of its own.
+// inUnreadDir reports whether a path is in a new directory whose files have yet to be hashed. Such a path may have no
+// state of its own in the table.
 func (t *pathTable) inUnreadDir(path string) bool {
 	h := t.at(dirOf(path)).hashing
 	return h != nil && h.dir != nil
@@ -121,13 +122,13 @@ func (t *pathTable) dropSeekers(path string, match func(*peer) bool) {
 	}
 }
 
-// stagedParent returns the group of the directory that contains in.
+// stagedParent returns the group in which the new directory that contains in is being assembled, or nil.
 func (t *pathTable) stagedParent(in *incoming) *applyGroup {
 	return t.at(dirOf(in.path)).staged
 }
 
 // spoilStaged is called when the ignore rules of dir have changed. It marks the staged directories above and below dir,
-// so that they are not committed under the old rules.
+// so that they are not moved into place under the old rules.
 func (t *pathTable) spoilStaged(dir string) {
 	for _, b := range t.stagedDirs() {
 		if folder.Below(dir)(b.top) || folder.Below(b.top)(dir) {
@@ -142,8 +143,8 @@ func (t *pathTable) asStaged(dir string, info safefs.Info) bool {
 	return left != nil && info.Inode == left.Inode && info.CTime == left.CTime && info.MTime == left.MTime && info.Mode == left.Mode
 }
 
-// heldAt returns the hold of a path and the attributes of the held change, for hold.Units. Both are zero if nothing is
-// held.
+// heldAt returns why the local change at path is held back, and that change's attributes, for hold.Units. Both are zero
+// if nothing is held.
 func (t *pathTable) heldAt(path string) (hold.Hold, *merkle.Attributes) {
 	if h := t.at(path).held; h != nil {
 		return h.Hold, h.attrs

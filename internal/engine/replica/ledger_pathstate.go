@@ -67,10 +67,10 @@ const (
 )
 
 const (
-	badRules pathFlag = 1 << (pathview.FlagCount + iota) // the path is a rule file that cannot be used
+	badRules pathFlag = 1 << (pathview.FlagCount + iota) // the path is a file of ignore rules that is unusable
 
 	// Local changes.
-	provisional  // the change is a placeholder: see change.provisional
+	provisional  // the change is a placeholder at a name that a rename may have affected
 	beingRebased // the change is being combined with a peer's concurrent version
 	approved     // the next change that is found here is exempt from the burst check
 	onHoldBefore // the last run held a change here, and this run has not found it again yet
@@ -84,7 +84,7 @@ const (
 
 	// Directories.
 	deletePending // a peer has deleted the directory, but it still has live entries
-	deleterAway   // the same, and the node that deleted it is not connected
+	deleterAway   // a deleted directory waits for the node that deleted it to connect
 	keptNonEmpty  // a peer has deleted the directory, but it contains files that are not synced
 	mtimeDue      // the directory's mtime is to be set once its contents have arrived
 	mtimeSet      // the directory already got its synced mtime while it was staged
@@ -92,7 +92,7 @@ const (
 	beingStaged   // the directory is new, and is being assembled as part of a group
 
 	// Records that may differ from their entries.
-	justRecorded    // the record has changed, and scheduleRepairs has not compared it yet
+	justRecorded    // the record has changed, and is not compared with the entry yet
 	metadataDiffers // the record's metadata differ from the entry's
 	repairTried     // this node has tried to set the synced metadata again
 

@@ -84,8 +84,8 @@ func (t *pathTable) note(path string, f pathFlag, has bool) *pathState {
 	return p
 }
 
-// noteExtra is note for a flag whose value is in pathExtra. It gives the path its own pathExtra when it first needs
-// one.
+// noteExtra sets or clears a flag whose value is in pathExtra, and returns where the caller stores that value. It gives
+// the path its own pathExtra when it first needs one.
 func (t *pathTable) noteExtra(path string, f pathFlag, has bool) *pathExtra {
 	p := t.note(path, f, has)
 	switch {

@@ -35,12 +35,12 @@ const (
 	openOwner    problems.Owner = "open"    // a file cannot be read while another program uses it
 	roomOwner    problems.Owner = "room"    // a version does not fit on the disk
 	meteredOwner problems.Owner = "metered" // a version waits for an unmetered connection
-	rulesOwner   problems.Owner = "rules"   // a rule file cannot be used
-	indexOwner   problems.Owner = "index"   // commits fail
+	rulesOwner   problems.Owner = "rules"   // a file of ignore rules cannot be used
+	indexOwner   problems.Owner = "index"   // the index cannot be written
 	stampsOwner  problems.Owner = "stamps"  // no stamp can be reserved
-	historyOwner problems.Owner = "history" // displaced files cannot be archived
+	historyOwner problems.Owner = "history" // replaced files cannot be moved to the history
 	markerOwner  problems.Owner = "marker"  // the folder's marker cannot be written
-	clashOwner   problems.Owner = "clash"   // see catalog.Clash
+	clashOwner   problems.Owner = "clash"   // a path collides with an unselected repository or database
 )
 
 // problem reports why a path cannot be synced. With an empty cause, it instead clears the problem of the last attempt.

@@ -16,7 +16,8 @@ import (
 // sharedMemoryEntries has the paths of shared-memory files whose entries may have to be deleted.
 type sharedMemoryEntries map[string]bool
 
-// note is called with each ignored path that a scan meets.
+// note is called with each ignored path that a scan meets, and remembers it if it is named like SQLite's shared-memory
+// file.
 func (s *sharedMemoryEntries) note(path string) {
 	if !appfiles.NamesSharedMemory(path) {
 		return
@@ -27,7 +28,8 @@ func (s *sharedMemoryEntries) note(path string) {
 	(*s)[path] = true
 }
 
-// retire publishes the deletion of the noted entries that this node has made, or whose database it has deleted.
+// retire publishes the deletion of the entries of SQLite's shared-memory files that this node has made, or whose
+// database it has deleted.
 func (s sharedMemoryEntries) retire(ld *ledger) {
 	if len(s) == 0 || !ld.catalog.Scanned() || ld.review.Open() {
 		return

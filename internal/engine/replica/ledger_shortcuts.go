@@ -12,7 +12,7 @@ import (
 // shortcut lists the exclusions that it tolerates. A new exclusion therefore disables all shortcuts where it applies,
 // until it is added to their lists.
 
-// An exclusion is a reason to handle paths one by one, or a set of them.
+// An exclusion is a reason to handle paths one by one instead of by a shortcut, or a set of such reasons.
 type exclusion uint16
 
 const (
@@ -33,7 +33,8 @@ const (
 	recovering = unclean | versionsLost
 )
 
-// A fastPath identifies a shortcut by the set of exclusions that it tolerates.
+// A fastPath identifies a shortcut, which handles many paths at once. Its value is the set of special conditions
+// (exclusions) under which the shortcut is still safe.
 type fastPath exclusion
 
 // The shortcuts. Sending a move as one operation also decides where a peer's concurrent edit goes. So the shortcuts
@@ -43,7 +44,7 @@ const (
 	sendMove = fastPath(ofThisNode | recovering | lockAwaits | switchedOff)
 	// Publishing that a directory was created again, without a deletion first: see publishLaterDirs.
 	sendCreation = sendMove | fastPath(heldBelow|inCommand)
-	// Repeating a peer's treeOp as one operation.
+	// Repeating a peer's move or recursive deletion as one operation.
 	applyTreeOp = fastPath(ofThisNode | recovering | lockAwaits | inCommand | fenced | switchedOff)
 	// Moving the files of a renamed directory in bundles.
 	bundleMoved = fastPath(ofThisNode | lockAwaits | heldBelow)
@@ -59,13 +60,14 @@ const (
 	adoptEqual = fastPath(ofThisNode&^receiveOnly | heldBelow)
 	// Assembling an incoming directory under a temporary name.
 	stageDir = fastPath(ofThisNode&^onDemand | recovering | lockAwaits | inCommand | undoable | fenced | heldBelow)
-	// Adding an incoming bundle to such a directory as a whole.
+	// Adding an incoming bundle to a staged directory as a whole.
 	groupAside = fastPath(ofThisNode&^keepsOwners | recovering | lockAwaits | inCommand | heldBelow)
 	// Applying incoming files as a group, in directories that exist.
 	groupInPlace = fastPath(receiveOnly | lockAwaits | heldBelow)
 )
 
-// allows reports whether the shortcut s may be used for paths: it tolerates every exclusion that applies there.
+// allows reports whether the shortcut s may be used for paths: it is safe under every special condition (exclusion)
+// that applies there.
 func (ld *ledger) allows(s fastPath, paths ...string) bool {
 	for one := exclusion(1); one <= switchedOff; one <<= 1 {
 		if exclusion(s)&one == 0 && ld.excludes(one, paths) {
@@ -75,7 +77,7 @@ func (ld *ledger) allows(s fastPath, paths ...string) bool {
 	return true
 }
 
-// excludes reports whether a single exclusion applies at any of paths.
+// excludes reports whether one, a single reason against shortcuts, applies at any of paths.
 func (ld *ledger) excludes(one exclusion, paths []string) bool {
 	switch one {
 	case inCommand:

@@ -34,8 +34,8 @@ func (ld *ledger) loadPath(path string, from index.Record) {
 	ld.catalog.Load(path, from)
 }
 
-// savePath returns the stored form of a path: its entry and record, with its hold and whether the file is suspected of
-// damage.
+// savePath returns the stored form of a path: its entry and record, with the reason why its change is held back, if
+// any, and whether the file is suspected of damage.
 func (ld *ledger) savePath(path string) index.Change {
 	p := ld.at(path)
 	c := ld.catalog.Stored(path, p.is(onHold|onHoldBefore))

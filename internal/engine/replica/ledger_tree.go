@@ -26,8 +26,8 @@ func (ld *ledger) setSynced(path string, e *merkle.Entry, from *peer) {
 	ld.sessions.Announce(path, session.ChangeKindOf(old, e), newContent, from)
 }
 
-// setSyncedSilently is setSynced without the announcement, for a part of a larger operation. It returns the entry
-// that e has replaced, or nil.
+// setSyncedSilently makes e the synced entry of path without announcing it, for a part of a larger operation. It
+// returns the entry that e has replaced, or nil.
 func (ld *ledger) setSyncedSilently(path string, e *merkle.Entry) (old *merkle.Entry) {
 	old = ld.tree.Get(path)
 	if old != nil && old.Link != e.Link {

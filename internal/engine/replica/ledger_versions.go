@@ -36,7 +36,7 @@ func (ld *ledger) begin(token merkle.Token) (operation, error) {
 	return operation{ld: ld, by: by}, nil
 }
 
-// beginMove is begin for a move of the subtree at from.
+// beginMove starts an operation of this node that moves the subtree at from, under the lock that has the token.
 func (ld *ledger) beginMove(from string, token merkle.Token) (operation, error) {
 	o, err := ld.begin(token)
 	if ld.catalog.IsBehind() {
@@ -56,7 +56,8 @@ func (o operation) version(e *merkle.Entry, from lostversions.Source) *merkle.En
 	return o.ld.lostVersions.WithGaps(e, o.by, from, o.ld.catalog.Horizon())
 }
 
-// after calls version for an entry e that derives only from old, the version that it replaces.
+// after returns the new entry e with its gaps and its flag Locked, given that e derives only from old, the version that
+// it replaces.
 func (o operation) after(old, e *merkle.Entry) *merkle.Entry {
 	return o.version(e, lostversions.Source{Old: old})
 }
@@ -74,8 +75,8 @@ func (o operation) prepareParents(path string, obstacle *merkle.Entry, dir *merk
 	return plan
 }
 
-// A newVersion is the argument of commit. Its entry must come from operation.version, and the disk and the record of
-// the path must already match it.
+// A newVersion is a version that operation.commit is to put into the tree. Its entry must come from operation.version,
+// and the disk and the record of the path must already match it.
 type newVersion struct {
 	path   string
 	entry  *merkle.Entry

@@ -25,19 +25,21 @@ type withdrawer struct {
 	ld *ledger
 	// shown has the last stamp of this node that another machine may know.
 	shown *lostversions.SentLimit
-	// due has the directories whose rules have changed since the last withdrawDue.
+	// due has the directories whose ignore rules have changed, and that have yet to be searched for newly ignored
+	// entries.
 	due map[string]bool
-	// open is true from the time that a session shows the tree until withdrawDue finds no such session.
+	// open is true from the time that a connected peer can see the tree until withdrawDue finds that none can.
 	open bool
 
 	// exported is this node's last stamp when the tree was last copied for the store.
 	exported merkle.Stamp
-	// outdated is true if entries were withdrawn since that copy was made.
+	// outdated is true if entries were taken out of the tree since it was last copied for the store.
 	outdated bool
 }
 
 // load initializes w from the saved state. If none is saved, a node that knows no other has shown nothing, and any
-// other node everything. The whole folder is due, because the rules may have changed while the node was not running.
+// other node everything. The whole folder is to be searched for newly ignored entries, because the rules may have
+// changed while the node was not running.
 func (w *withdrawer) load(ld *ledger) {
 	var stamp merkle.Stamp
 	if len(ld.members) > 0 || len(ld.Members().Guests()) > 0 {
@@ -48,14 +50,14 @@ func (w *withdrawer) load(ld *ledger) {
 
 // note records that the ignore rules of dir have changed.
 func (w *withdrawer) note(dir string) {
-	if w.due != nil { // before load, nothing is needed: it makes the whole folder due
+	if w.due != nil { // nil before load, which schedules a check of the whole folder anyway
 		w.due[dir] = true
 		w.ld.loop.WakeIn(0)
 	}
 }
 
-// hears reports whether a session with p shows it the tree. A witness has no tree, and a store gets only what is
-// exported.
+// hears reports whether p sees this node's tree while it is connected. A witness has no tree, and a store gets only
+// what is exported.
 func (w *withdrawer) hears(p *peer) bool {
 	return !w.ld.sessions.IsStore(p.ID) && !w.ld.sessions.IsWitness(p.ID)
 }
@@ -66,12 +68,12 @@ func (w *withdrawer) hides() bool {
 	return w.ld.newcomer.Sorting() && !w.open && w.shown.Heard(w.ld.self, w.ld.members) == 0
 }
 
-// reveal ends the hiding of a joining node. It withdraws the entries that the folder's rules ignore, and the others
-// count as shown from now on.
+// reveal lets peers see the entries of a joining node, which it has hidden so far. It first takes those out of the tree
+// that the folder's rules ignore.
 func (w *withdrawer) reveal() {
 	if w.hides() {
 		w.withdraw(w.ld.catalog.Withdrawable([]string{""}, 0, w.ld.notes.Notes))
-		_ = w.show() // the next session tries again
+		_ = w.show() // after a failure, the next connection of a peer tries again
 	}
 }
 
@@ -81,8 +83,8 @@ func (w *withdrawer) show() error {
 	return w.shown.Raise(w.ld.catalog.Stamps.Last())
 }
 
-// withdrawDue withdraws the unshown entries that have become ignored in the due directories. It withdraws nothing while
-// a peer is connected. It runs in each turn, and before the tree is shown to a peer or a store.
+// withdrawDue takes the entries out of the tree that changed rules now ignore, and that no peer or store has seen. It
+// takes out nothing while a peer is connected. It runs in each turn, and before the tree is shown to a peer or a store.
 func (w *withdrawer) withdrawDue() {
 	ld := w.ld
 	defer clear(w.due)
@@ -100,7 +102,7 @@ func (w *withdrawer) withdrawDue() {
 	last := ld.catalog.Stamps.Last()
 	if w.open {
 		w.open = false
-		_ = w.shown.Raise(last) // this need not write: the saved limit was removed when the session began
+		_ = w.shown.Raise(last) // no I/O is left: show has removed the limit's file when the peer connected
 	}
 	if heard := w.shown.Heard(ld.self, ld.members); last > heard {
 		w.shown.Keep()
@@ -138,8 +140,8 @@ func (w *withdrawer) withdrawEntry(path string) {
 	w.outdated = true
 }
 
-// beforeSession withdraws what is due, and then records that p can see the tree. It must be called before the session
-// with p begins.
+// beforeSession takes newly ignored entries that no peer has seen out of the tree, and then records that p can see the
+// tree. It must be called before the session with p begins.
 func (w *withdrawer) beforeSession(p *peer) error {
 	if !w.hears(p) {
 		return nil
@@ -150,14 +152,15 @@ func (w *withdrawer) beforeSession(p *peer) error {
 	return w.show()
 }
 
-// beforeExport is called before the tree is copied for the store.
+// beforeExport is called before the tree is copied for the store. It takes out newly ignored entries that no other
+// machine has seen, and notes the last stamp that the copy will have.
 func (w *withdrawer) beforeExport() {
 	w.withdrawDue()
 	w.exported, w.outdated = w.ld.catalog.Stamps.Last(), false
 }
 
 // beforeUpload is called before the copy of the tree is uploaded, and records its entries as shown. It returns false if
-// the copy has withdrawn entries, and has to be made again.
+// the copy contains entries that have since been taken out of the tree, and has to be made again.
 func (w *withdrawer) beforeUpload() (bool, error) {
 	if w.withdrawDue(); w.outdated {
 		return false, nil

@@ -19,7 +19,7 @@ type demand struct {
 	users int
 	// ahead is how many of the users read the file while it is being downloaded.
 	ahead int
-	// guessed is true if read-ahead has created the demand, and no peer has asked for the file.
+	// guessed is true if read-ahead has requested the download, and no peer has asked for the file.
 	guessed bool
 	since   time.Time
 	over    chan struct{} // closed when the download ends
@@ -32,7 +32,8 @@ func (d *demand) isReadDuringDownload() bool { return d.ahead > 0 && d.ahead == 
 // isOnlyReadAhead reports whether only read-ahead wants the file.
 func (d *demand) isOnlyReadAhead() bool { return d.guessed && d.users == 0 }
 
-// addDemand returns the demand for a file that is not downloaded, and creates it if there is none.
+// addDemand returns the request to download the file at path, which all waiting programs share, and creates it if there
+// is none.
 func (mv *mountView) addDemand(path string) *demand {
 	if mv.at(path).demand == nil {
 		mv.paths.setDemand(path, &demand{since: time.Now(), over: make(chan struct{})})
@@ -42,9 +43,9 @@ func (mv *mountView) addDemand(path string) *demand {
 	return mv.at(path).demand
 }
 
-// endDemand ends the demand at path, and wakes the programs that wait for it. If err is nil, the file has arrived, and
-// is announced again to the peers that have searched for it. Otherwise the download is canceled, unless the file is
-// pinned, held or reported as lost.
+// endDemand ends the request to download path, and wakes the programs that wait for it. If err is nil, the file has
+// arrived, and is announced again to the peers that have searched for it. Otherwise the download is canceled, unless
+// the file is pinned, held or reported as lost.
 func (mv *mountView) endDemand(path string, err error) {
 	d := mv.at(path).demand
 	mv.paths.setDemand(path, nil)

@@ -5,8 +5,8 @@ import "slices"
 // This file makes an incoming version wait until a new node has read its own file at that path, which may be equal.
 // approvals_adopt.go explains adoption.
 
-// leader returns the peer whose version in this node may adopt, or nil if adoption does not apply. That is a peer which
-// has announced in, and whose versions this node takes for equal files: see session.Peer.Leads.
+// leader returns a peer that has announced in, and whose versions this new node takes over (adopts) for its own equal
+// files instead of publishing them: see session.Peer.Leads. It returns nil if there is none, or in cannot be adopted.
 func (pl *planner) leader(in *incoming) *peer {
 	dir := in.path
 	if !in.theirs.IsDir() {
@@ -19,8 +19,8 @@ func (pl *planner) leader(in *incoming) *peer {
 	return in.from[i]
 }
 
-// unreadOwnFiles returns the local directory that has to be listed and read before it is known whether in can be
-// adopted. unread is false if there is none, or in is nil.
+// unreadOwnFiles returns the local directory that has to be listed and read before it is known whether this node
+// already has a file that equals in. unread is false if there is none, or in is nil.
 func (pl *planner) unreadOwnFiles(in *incoming) (dir string, unread bool) {
 	if in == nil || in.edit || pl.leader(in) == nil {
 		return "", false

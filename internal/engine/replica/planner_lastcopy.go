@@ -16,9 +16,10 @@ import (
 // remove the only copy. So that version waits until another node stores the file under its new name.
 
 const (
-	// copyTimeout is how long a version waits before that is reported as a problem.
+	// copyTimeout is how long a version may wait for another node to store a renamed file before that is reported as a
+	// problem.
 	copyTimeout = 5 * time.Second
-	// copyPollMin and copyPollMax bound the interval between checks, which grows with the wait.
+	// copyPollMin and copyPollMax bound the interval between checks for that other copy, which grows with the wait.
 	copyPollMin = 20 * time.Millisecond
 	copyPollMax = 10 * time.Second
 )

@@ -64,7 +64,8 @@ func (pl *planner) next(path string, now time.Time) reconcile.Step {
 	return pl.decide(&f, now)
 }
 
-// decide asks reconcile.Next for the step. If that needs the expensive facts, decide adds them to f and asks again.
+// decide asks reconcile.Next for the step. If that needs facts from the tree, the disk or the rules, decide adds them
+// to f and asks again.
 func (pl *planner) decide(f *reconcile.Facts, now time.Time) reconcile.Step {
 	s := reconcile.Next(*f)
 	if s.Do == reconcile.DoExamine {
