@@ -67,7 +67,7 @@ func (t *Table) addScopeCount(k *claim, n int) {
 	t.scopes += n
 }
 
-// refuse denies k and records the refusal, so that a late duplicate of the request is not granted.
+// refuse denies the request for the claim k and records the refusal, so that a late duplicate is not granted.
 func (t *Table) refuse(k *claim, r Reason, blocker *claim) Result {
 	t.finished.add(k.Request, r)
 	res := deny(r)
@@ -126,7 +126,8 @@ func (t *Table) position(k *claim) int {
 	return n
 }
 
-// summary returns a copy of c for other nodes. It has only one scope: the first that overlaps one of scopes.
+// summary returns a short copy of c, which tells another node what blocks its request for scopes. The copy has only the
+// first scope of c that overlaps one of those.
 func (c *claim) summary(scopes []Scope) *Claim {
 	out := c.Claim
 	out.Scopes, out.Except = nil, nil
@@ -169,7 +170,7 @@ func (t *Table) holderOf(s Scope, k *claim, firmOnly bool) (found *claim) {
 }
 
 // blockerToReport returns the claim to name as the one that blocks k, given that b blocks it. A delegation is released
-// as soon as it is recalled, so a firm claim (see Claim.Firm) tells the user more, and is preferred.
+// as soon as it is recalled, so an explicit lock or a program's lock tells the user more, and is preferred.
 func (t *Table) blockerToReport(k, b *claim) *claim {
 	for i := 0; b.Delegation && !b.Firm() && i < len(k.Scopes); i++ {
 		if o := t.holderOf(k.Scopes[i], k, true); o != nil {
@@ -191,7 +192,7 @@ func (k *claim) compatible(o *claim, permits *uint32) bool {
 
 // grant grants k. The caller has checked that nothing blocks it.
 func (t *Table) grant(k *claim) {
-	if k.treeNodes != nil { // it was queued
+	if k.treeNodes != nil { // k was queued until now
 		t.tree.remove(k)
 		t.waiting--
 	}
@@ -204,8 +205,8 @@ func (t *Table) grant(k *claim) {
 	t.notify(ClaimGranted, k, 0, "")
 }
 
-// widest returns the widest tree within k.desired that covers k's scopes and in which no other node holds or waits for
-// anything.
+// widest returns the directory tree to which the delegation k can be widened: the widest within k.desired that covers
+// k's scopes and in which no other node holds or waits for anything.
 func (t *Table) widest(k *claim) (Scope, bool) {
 	common, ok := commonTree(k.Scopes)
 	if !ok || k.desired.Kind != Tree || !k.desired.Covers(common) {
@@ -240,7 +241,8 @@ func (t *Table) promote(freed []Scope) {
 	}
 }
 
-// apply removes c.Except from the claim, records the last versions there, and grants the claims that waited for it.
+// apply removes c.Except from the claim, records the versions that the holder left in those scopes, and grants the
+// claims that waited for them.
 func (c *Narrow) apply(t *Table) Result {
 	k := t.claims[c.Request]
 	if k == nil || !k.Held || k.Session.Epoch != 0 && k.Session != c.Session || k.Session.Node != c.Session.Node {

@@ -23,7 +23,7 @@ type Claim struct {
 	Held       bool  // false while queued
 	Token      Token // set when held
 	TTL        time.Duration
-	Remaining  time.Duration // remaining TTL, as of the last Age command
+	Remaining  time.Duration // the TTL that was left when the leader last logged it (see Age)
 	Wait       time.Duration
 	Why, Owner string
 	Overdue    bool // only in the leader's lists: it is a delegation whose node is silent, or does not answer a recall
@@ -45,12 +45,12 @@ func (c *Claim) String() string {
 type claim struct {
 	Claim
 	owner *owner
-	seq   uint64 // request order
+	seq   uint64 // its number in the order in which the table received the claims
 	// desired is Acquire.Desired: the widest tree that a delegation may get when it is granted.
 	desired       Scope
 	scopesChanged bool        // Scopes differ from the requested scopes
 	treeNodes     []*lockNode // one for each of Scopes
-	lastSearch    uint64      // the last search that visited it: see Table.searches
+	lastSearch    uint64      // the last search of the table that visited it, so that none does so twice
 }
 
 func bySeq(a, b *claim) int { return cmp.Compare(a.seq, b.seq) }
@@ -59,7 +59,7 @@ func bySeq(a, b *claim) int { return cmp.Compare(a.seq, b.seq) }
 type owner struct {
 	node   NodeID
 	host   string
-	epoch  uint64 // of the session; 0 if there is none
+	epoch  uint64 // identifies the node's session; 0 if it has none
 	length time.Duration
 	claims []*claim // sorted by seq
 	scopes int
@@ -78,7 +78,7 @@ func (c *claim) queuesBehind(o *claim) bool {
 	return o.seq < c.seq && !c.neverBlocks(o) && (c.Mode != Shared || o.Mode != Shared)
 }
 
-// excludes reports whether s is within one of c's exclusions.
+// excludes reports whether s is within one of the scopes that were taken out of the delegation c.
 func (c *claim) excludes(s Scope) bool { return anyCovers(c.Except, s) }
 
 // fields defines the wire format of a claim. Field numbers 13 to 16 and 23 are reserved for claims in snapshots.

@@ -34,12 +34,13 @@ const (
 	kindExtend  commandKind = 8
 )
 
-// An Open starts a session for a node and ends its previous one. The result contains the new epoch.
+// An Open starts a node's session with the lock table, and ends its previous one. The result contains the epoch, which
+// identifies the new session.
 type Open struct {
 	Request RequestID
 	Node    NodeID
 	Host    string        // the node's display name
-	Length  time.Duration // the session expires after this much silence
+	Length  time.Duration // the session expires if the node sends no KeepAlive for this long
 }
 
 // A Close ends a session and all claims bound to it, because its node shut down or stopped responding.
@@ -54,13 +55,13 @@ type Acquire struct {
 	Session    Session // of the requesting node
 	Scopes     []Scope // sorted and unique; in mode Permits exactly one, and not a tree
 	Mode       Mode    // Exclusive for a delegation
-	Permits    uint32  // in mode Permits, the most holders; the lowest of the request and the holders applies
+	Permits    uint32  // in mode Permits, the limit on holders; if claims differ in it, the lowest applies
 	Delegation bool    // can be recalled; never blocks other claims of the same node
 	Desired    Scope   // for a delegation, the widest tree it would like instead of Scopes; zero for none
 	// Wait is how long the request may be queued if the lock is taken. With 0 it is refused at once.
 	Wait  time.Duration
 	TTL   time.Duration // the longest it may be held; 0 for as long as the session
-	Free  bool          // a free claim outlives the session: it ends by its TTL, by End or by force
+	Free  bool          // the claim outlives the session: it ends by its TTL, by End or by force
 	Why   string        // for display
 	Owner string        // for display: user, command, process
 }
@@ -71,7 +72,7 @@ type End struct {
 	Endings []Ending
 	Cause   Cause
 	By      string // for display: who forced it
-	Seen    uint64 // as in Narrow
+	Seen    uint64 // a log index from before the holder looked up the versions in Endings: see Narrow.Seen
 }
 
 // An Ending ends one claim.
@@ -113,8 +114,8 @@ type Extend struct {
 	TTL     time.Duration
 }
 
-// A LastVersion is the version that a holder left in a scope. The next holder must have that version before it
-// proceeds.
+// A LastVersion is the version of a file or tree as it was when a holder released its lock. The next holder must have
+// that version before it changes anything there.
 type LastVersion struct {
 	Scope   Scope
 	Version string // opaque: a version, or a tree's state hash; if empty, the next holder asks every member

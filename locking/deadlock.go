@@ -14,26 +14,28 @@ import (
 // one that closed the cycle. Reports are not logged: a new leader learns them when they are repeated.
 
 const (
-	// StuckInterval is how long a program waits until its first WaitReport message, and between the others.
+	// StuckInterval is how long a program waits for a lock before the leader is asked to check for a deadlock, and the
+	// interval at which that WaitReport is repeated.
 	StuckInterval = 500 * time.Millisecond
 	// stuckLife is how long the server remembers a WaitReport that is not repeated.
 	stuckLife = 4 * StuckInterval
-	// maxStuckPrograms is how many waits the server remembers.
+	// maxStuckPrograms is how many waiting programs the server remembers for deadlock detection.
 	maxStuckPrograms = 256
 )
 
-// ReportWait sends m to the leader. If the wait causes a deadlock, a Refusal event for m.Wait follows, with By set to
-// Deadlock.
+// ReportWait tells the leader that a program waits for a lock while it holds others. If the wait causes a deadlock, a
+// Refusal event for m.Wait follows, with By set to Deadlock.
 func (h *Holder) ReportWait(m *WaitReport) { h.send(m) }
 
 // A stuckProgram is a waiting program, as its latest WaitReport describes it.
 type stuckProgram struct {
 	*WaitReport
 	node        NodeID
-	since, last time.Duration // when it was first and last received with this content
+	since, last time.Duration // when the report was first and last received with this content
 }
 
-// noteWaitReport records m, and breaks the deadlock that it has caused, if any.
+// noteWaitReport records that a program of the node from waits for a lock, and breaks the deadlock that this wait has
+// caused, if any.
 func (srv *Server) noteWaitReport(from NodeID, m *WaitReport) {
 	p := &stuckProgram{m, from, srv.now, srv.now}
 	srv.stuck = slices.DeleteFunc(srv.stuck, func(o *stuckProgram) bool {
@@ -78,15 +80,16 @@ func (t *Table) requestsOf(p *stuckProgram) (list []*claim) {
 	return list
 }
 
-// A deadlockSearch finds out whether queued claims wait for a stuck program, directly or by way of others.
+// A deadlockSearch finds out whether queued claims wait for a lock of the target, a program that is itself waiting,
+// either directly or through other waiting programs.
 type deadlockSearch struct {
 	table   *Table
 	members []*stuckProgram
 	target  *stuckProgram
 }
 
-// reachesFrom reports whether one of claims waits for the target. With inQueues, a claim also waits for those that are
-// queued before it.
+// reachesFrom reports whether one of claims waits, directly or not, for a lock that the target program holds. With
+// inQueues, a claim also waits for those that are queued before it.
 func (s deadlockSearch) reachesFrom(claims []*claim, inQueues bool) bool {
 	seen := make(map[*claim]bool)
 	for todo := slices.Clone(claims); len(todo) > 0; todo = todo[1:] {

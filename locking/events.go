@@ -38,7 +38,7 @@ type LockEvent struct {
 // A Report is a batch of lock events for a subscriber.
 type Report struct {
 	After, Upto LogPosition // the report has all events between these positions
-	Gap         bool        // events before Upto were dropped; News lists the locks held at Upto instead
+	Gap         bool        // some events are no longer stored, so News lists the locks held at Upto instead
 	News        []LockEvent
 }
 
@@ -55,9 +55,9 @@ type loggedEvent struct {
 }
 
 const (
-	maxLoggedEvents = 4096 // events that are stored
-	maxReport       = 256  // events in one report
-	maxGap          = 1024 // locks listed after a gap
+	maxLoggedEvents = 4096 // lock events that an EventLog stores
+	maxReport       = 256  // lock events in one Report
+	maxGap          = 1024 // held locks that are listed for a subscriber that has missed events
 )
 
 // Changed records a change of t, if it grants or ends an explicit lock. A restore of the table discards all events.
@@ -91,8 +91,8 @@ func (p *EventLog) Begin(t *Table) Report {
 	return Report{After: t.logPosition(), Upto: t.logPosition()}
 }
 
-// Report returns the events after a position, at most maxReport. If some of them are no longer stored, it returns the
-// result of Held.
+// Report returns the events after a position, at most maxReport. If some of them are no longer stored, it lists the
+// locks that are held now instead (see Held).
 func (p *EventLog) Report(t *Table, after LogPosition, now time.Duration) Report {
 	if after.Compare(p.after) < 0 {
 		return p.Held(t)

@@ -11,8 +11,8 @@ import (
 // to the connected nodes, so that these locks are known without a majority, and survive the loss of a sole voter's log.
 // lockservice/tablebackup.go distributes extracts, and lockservice/recovery.go starts a new table from one.
 
-// shortTTL is the longest TTL of a lock that an extract omits. A node that continues a table from an extract first
-// waits for LongestLease, and such locks have expired by then.
+// shortTTL is the longest TTL of a lock that is left out of an extract, the table's backup of its long-lived locks. A
+// node that recovers a table from an extract first waits for LongestLease, and the omitted locks have expired by then.
 const shortTTL = 30 * time.Second
 
 // Extract returns a snapshot with the held locks that are bound to no session and have a long TTL. Once the table stops
@@ -36,7 +36,8 @@ func (t *Table) Extract() []byte {
 // IsLongLived reports whether c is held, is bound to no session, and has a long TTL, as a check-out has.
 func (c *Claim) IsLongLived() bool { return c.Held && c.Session.Epoch == 0 && c.TTL > shortTTL }
 
-// OutdatesExtract reports whether the change makes an earlier extract stale.
+// OutdatesExtract reports whether the change affects what Table.Extract returns, so that the nodes' backups of the
+// long-lived locks are out of date.
 func (c Change) OutdatesExtract() bool {
 	switch c.What {
 	case SessionOpened, TableRestored:
@@ -47,7 +48,8 @@ func (c Change) OutdatesExtract() bool {
 	return c.Claim.IsLongLived()
 }
 
-// LongestLease returns how long a holder may rely on a lock that Extract omits, after the table stops responding.
+// LongestLease returns how long a holder may go on relying on a lock after the table stops responding. It does not
+// cover the long-lived locks, such as check-outs.
 func (t *Table) LongestLease() time.Duration {
 	longest := shortTTL
 	for _, o := range t.owners {

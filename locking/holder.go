@@ -27,8 +27,8 @@ import (
 // list, which repairs the effect of any lost message.
 
 const (
-	// hysteresis is how long after a recall a node requests only what it needs there. Otherwise two nodes that edit in
-	// one directory would keep recalling all of it from each other.
+	// hysteresis is how long a node does not widen its delegations over a scope that was recalled from it. Otherwise
+	// two nodes that edit in one directory would keep recalling all of it from each other.
 	hysteresis = 30 * time.Second
 
 	maxRecent      = 64  // recalled scopes to remember
@@ -49,11 +49,11 @@ type Holder struct {
 	now      time.Duration
 	lastTick time.Duration
 	leaseEnd time.Duration // end of the session's lease; 0 if there is none
-	resumed  time.Duration // when Resumed was last called
+	resumed  time.Duration // when a suspend that the clock has not counted was last noticed
 
 	session Session // epoch 0 if there is none
 	opening uint64  // number of the pending Open request, or 0
-	closed  bool    // no further session is opened
+	closed  bool    // Close was called, so no further session is opened
 
 	number          uint64
 	sent            [sentKept]sending
@@ -64,14 +64,14 @@ type Holder struct {
 	byScope         map[Scope]*holding // held claims by scope, for Use
 	uses            map[Scope]*use
 	recentRecalls   []recentRecall
-	highestIndex    uint64 // the highest log index seen
-	recallCount     int    // number of holdings that are being recalled
+	highestIndex    uint64 // the highest log index that a leader has reported in this session
+	recallCount     int    // number of this node's claims that are being recalled
 
-	idleAt        time.Duration // when a delegation may have become idle, or 0
-	tokens        tokenRange    // the tokens of the current session
-	endedSessions []tokenRange  // the tokens of earlier sessions
+	idleAt        time.Duration // when to check next for idle delegations, or 0
+	tokens        tokenRange    // the range of the tokens granted in the current session
+	endedSessions []tokenRange  // the same range for each of the last sessions that have ended
 
-	loans        []*Loan       // oldest first
+	loans        []*Loan       // what is lent to nearby nodes, oldest first
 	unknownUntil time.Duration // after a loan expired, this node may lack the newest versions until then
 
 	out    []Message
@@ -84,26 +84,27 @@ type recentRecall struct {
 	until time.Duration
 }
 
-// A holding is this node's view of one of its claims.
+// A holding is what this node knows of one of its claims, from the request until the claim ends.
 type holding struct {
 	*Acquire
 	scopes, except []Scope
 	token          Token         // zero if not held
-	index          uint64        // log index of this state; 0 until the first answer
+	index          uint64        // log index of the table's last answer about it; 0 until the first
 	requestedAt    time.Duration // when it was first requested in this session
 	deadline       time.Duration // end of its TTL; 0 if none is known
-	recalled       []Scope       // recalled scopes, which allow no new uses
+	recalled       []Scope       // scopes that were recalled, in which no new use may begin
 	recalledAt     time.Duration // when the recall began
-	releasing      []Scope       // the part of recalled that awaits a call of Give
+	releasing      []Scope       // the recalled scopes whose last versions the caller is looking up
 	absorbed       []Token       // tokens of delegations that were merged into this one
 	releaseWhole   bool          // the whole claim is to be released
-	free           bool          // survives the session, and has a known deadline
-	// dedicated marks a claim that exists for one long use (uses.go). Use begins no new use under it.
+	free           bool          // it is bound to no session and has a known deadline, so it needs no lease
+	// dedicated marks a claim that was requested for a single long use, such as a program's lock (uses.go). Holder.Use
+	// begins no other use under it.
 	dedicated bool
 
 	used      []Scope       // the paths that it was used for, oldest first
 	usedAt    time.Duration // when its last use began
-	remnantOf *holding      // until it is granted: the idle delegation that it is to replace
+	remnantOf *holding      // the idle delegation that this smaller one replaces once it is granted
 }
 
 // covers reports whether all of s is in k.
@@ -132,10 +133,10 @@ type EventKind uint8
 
 // The kinds of events.
 const (
-	Got          EventKind = iota // granted (see Valid and Check); after Ask, call EndUse for each scope
-	Waiting                       // queued
-	Refusal                       // neither held nor queued any more
-	Lost                          // no longer held: changes made under it are fenced
+	Got          EventKind = iota // the claim is granted; if it is a delegation, call EndUse for each scope
+	Waiting                       // the claim is queued behind another
+	Refusal                       // the request was refused, or has left the queue without a grant
+	Lost                          // the claim is no longer held: its token is outranked by the next holder's
 	Give                          // recalled scopes are out of use: call Give with their versions
 	SessionValid                  // the leader answered: held claims are valid
 	SessionLost                   // the session ended, with the claims bound to it
@@ -215,15 +216,16 @@ func (h *Holder) allows(now time.Duration, k *holding, s Scope) bool {
 		!slices.ContainsFunc(k.except, s.Overlaps) && !slices.ContainsFunc(k.recalled, s.Overlaps)
 }
 
-// Check reports whether token, under which a use of s began, still covers s, so that the change is not fenced yet.
+// Check reports whether this node still has a valid lock on s that continues token, the token under which a use of s
+// began. If not, another node may have locked s meanwhile.
 func (h *Holder) Check(now time.Duration, s Scope, token Token) bool {
 	return h.continues(s, token, func(k *holding) bool { return h.valid(k, now) })
 }
 
-// continues reports whether this node has a claim that covers s and satisfies ok, and that was granted with token or
-// has replaced the claim that was.
+// continues reports whether this node has held s without a break since the grant of token: it has a claim that covers s
+// and satisfies ok, and that was granted with token or has replaced the claim that was.
 func (h *Holder) continues(s Scope, token Token, ok func(*holding) bool) bool {
-	// Try the dedicated claim first, which saves a search among possibly thousands.
+	// Try the claim that was made for this use alone first, which saves a search among possibly thousands.
 	if u := h.uses[s]; u != nil && u.dedicated != nil && u.dedicated.continuesToken(token) && ok(u.dedicated) {
 		return true
 	}
@@ -242,7 +244,8 @@ func (h *Holder) Ask(now time.Duration, scopes []Scope, wait time.Duration) (Req
 	return h.Lock(now, c)
 }
 
-// desired returns the widest tree around scopes that contains no recently recalled scope, or the zero Scope.
+// desired returns the tree to which a delegation of scopes may be widened: the widest around them that overlaps no
+// recently recalled scope. It returns the zero Scope if there is none.
 func (h *Holder) desired(now time.Duration, scopes []Scope) Scope {
 	common, ok := commonTree(scopes)
 	if !ok {
@@ -279,17 +282,19 @@ func (h *Holder) Lock(now time.Duration, c *Acquire) (RequestID, error) {
 	return c.Request, nil
 }
 
-// askFor requests k in the current session.
+// askFor sends the leader the request for the claim k, in the current session.
 func (h *Holder) askFor(k *holding) {
 	k.Session, k.requestedAt = h.session, h.now
 	h.request(k.Acquire)
 }
 
-// HighestIndex returns the highest log index seen. Call it before looking up the versions to pass to Unlock or Give.
+// HighestIndex returns the highest log index that a leader has reported in this session. Call it before looking up the
+// versions to pass to Unlock or Give.
 func (h *Holder) HighestIndex() uint64 { return h.highestIndex }
 
-// Unlock releases or cancels a claim of this node, or a free claim of any node. seen is what HighestIndex returned
-// before left was computed. An empty left means that nothing was changed under the claim.
+// Unlock releases or cancels a claim of this node, or any node's claim that is bound to no session. left has the
+// versions that the next holder needs. seen is what HighestIndex returned before left was computed. An empty left means
+// that nothing was changed under the claim.
 func (h *Holder) Unlock(now time.Duration, id RequestID, left []LastVersion, seen uint64) error {
 	h.now = now
 	e := &End{Endings: []Ending{{Request: id, Left: h.trustedVersions(left)}}, Seen: seen}
@@ -333,17 +338,18 @@ func (h *Holder) Force(now time.Duration, id RequestID, token Token, by string) 
 	return nil
 }
 
-// Renew asks to restart the TTL of a claim of this node, or of a free claim of any node. A nonzero ttl replaces the
-// TTL. An Extended event reports success. The request is not retried.
+// Renew asks to restart the TTL of a claim of this node, or of any node's claim that is bound to no session. A nonzero
+// ttl replaces the TTL. An Extended event reports success. The request is not retried.
 func (h *Holder) Renew(now time.Duration, id RequestID, ttl time.Duration) {
 	h.now = now
 	h.send(&Renew{h.nextNumber(), id, ttl})
 }
 
-// DropLease drops the lease and sends a KeepAlive at the next Tick. Call it when this node changes to another table.
+// DropLease stops this node from relying on its session until the leader has answered again, and sends a KeepAlive at
+// the next Tick. Call it when this node changes to another table.
 func (h *Holder) DropLease() { h.leaseEnd, h.lastKeepAlive, h.unansweredSince = 0, 0, 0 }
 
-// Resumed is like DropLease, for a suspend that the clock has not counted. It also ignores the answers to KeepAlives
+// Resumed drops the lease after a suspend that the clock has not counted. It also ignores the answers to KeepAlives
 // that were sent before now, because the session may have expired during the suspend.
 func (h *Holder) Resumed(now time.Duration) {
 	h.DropLease()
@@ -392,7 +398,7 @@ type Holding struct {
 }
 
 // ForUse reports whether the claim is internal: the node has made it for a program's lock, for a scope that it was
-// already using, or as the remnant of an idle delegation.
+// already using, or to keep the last used paths of an idle delegation.
 func (h Holding) ForUse() bool {
 	return h.Delegation && h.Why != "" || h.Mode == Shared && h.Why == WhyProgram
 }

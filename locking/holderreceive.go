@@ -67,14 +67,15 @@ func (h *Holder) handleAnswer(m *Answer) {
 	}
 }
 
-// opened begins the session that c has opened, and requests the claims that were waiting for one.
+// opened handles the table's answer to the Open c. It begins the new session, and requests the claims that were waiting
+// for one.
 func (h *Holder) opened(c *Open, number uint64, res *Result) {
 	if number != h.opening {
 		return
 	}
 	h.opening = 0
 	if res.Status != Done || res.Epoch != c.epoch() {
-		return // Tick opens another
+		return // Tick opens another session
 	}
 	h.session = Session{h.node, res.Epoch}
 	h.keepAlive()
@@ -126,7 +127,8 @@ func (h *Holder) refuse(k *holding, e Event) {
 	h.emit(e)
 }
 
-// abandon ends a claim of this node that the holder does not track.
+// abandon ends a claim that the table has for this node, but that the holder does not track. It reports no versions, so
+// the next holder asks all members for the newest.
 func (h *Holder) abandon(id RequestID, token Token) {
 	h.request(&End{Endings: []Ending{{Request: id, Token: token}}, Cause: Abandoned})
 }
@@ -190,7 +192,7 @@ func (h *Holder) absorb(k *holding) {
 	}
 }
 
-// drop forgets k.
+// drop forgets the claim k on this node, and stops resending its Acquire. It does not end the claim in the table.
 func (h *Holder) drop(k *holding) {
 	delete(h.claims, k.Request)
 	for _, s := range k.scopes {
@@ -236,7 +238,7 @@ func (h *Holder) handleAlive(m *Alive) {
 	}
 	was := h.LeaseValid(h.now)
 	if h.now-h.lastTick > h.length/3 {
-		return // Tick has to detect the gap first
+		return // the process was stopped or suspended, and Tick has to notice that first
 	}
 	h.leaseEnd = until
 	if !was {
@@ -313,7 +315,7 @@ func (h *Holder) handleClaimUpdate(m *ClaimUpdate) {
 	}
 	k := h.claims[m.Request]
 	if k == nil {
-		return // it is being ended, or is used through another node; the next State resolves it
+		return // the claim is being ended, or is used through another node; the next State resolves it
 	}
 	// The message may have been delayed for any time. The leader sent it after it received this node's message
 	// m.Number, which bounds the start of the TTL. If that send time is forgotten, the TTL counts as run out.
@@ -339,8 +341,8 @@ func (h *Holder) handleGone(m *Gone) {
 	}
 }
 
-// handleState reconciles the holdings with the table's list of this node's claims. It adopts the free claims that it
-// has forgotten, ends other unknown claims, repeats the requests whose grants it has missed, and drops the holdings
+// handleState reconciles this node's claims with the table's list of them. It takes back the forgotten claims that are
+// bound to no session, ends other unknown claims, repeats the requests whose grants it has missed, and drops the claims
 // that the table lacks.
 func (h *Holder) handleState(m *State) {
 	if m.Session != h.session || m.Index < h.highestIndex {
@@ -392,8 +394,8 @@ func (h *Holder) hasPendingRequest(id RequestID) bool {
 	return false
 }
 
-// adopt takes over a free claim that this node made before it restarted. Its deadline is unknown, so it is valid only
-// while the session is.
+// adopt takes back a claim that this node made before it restarted, and that is bound to no session, such as a
+// check-out. Its deadline is unknown, so it is valid only while the session is.
 func (h *Holder) adopt(c ClaimState, index uint64) {
 	k := &holding{
 		Acquire: &Acquire{Request: c.Request, Session: h.session, Scopes: c.Free, Mode: c.Mode, Free: true},

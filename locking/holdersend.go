@@ -24,7 +24,7 @@ type outgoing struct {
 	number      uint64
 	first, last time.Duration // when it was created, and when it was last due to be sent
 	command     Command
-	left        []LastVersion // the versions that the command reports
+	left        []LastVersion // the versions that an End or a Narrow reports for the next holder
 	sent        bool
 }
 
@@ -58,9 +58,9 @@ func (h *Holder) request(c Command) uint64 {
 }
 
 // mustWait reports whether r must not be sent yet. There are two cases. An Acquire waits while one of its scopes is
-// lent, unless it is the dedicated claim for that loan. An End or a Narrow waits for an earlier, unanswered request
-// that reports a version in the same scope: if the earlier one reached the log last, its older version would count as
-// the newest.
+// lent to another node, unless it only moves that loan to a claim of its own (uses.go). An End or a Narrow waits for an
+// earlier, unanswered request that reports a version in the same scope: if the earlier one reached the log last, its
+// older version would count as the newest.
 func (h *Holder) mustWait(r *outgoing) bool {
 	if c, ok := r.command.(*Acquire); ok {
 		k := h.claims[c.Request]
@@ -84,7 +84,7 @@ func (h *Holder) sendRequest(r *outgoing) {
 	r.sent = true
 	b, err := Encode(r.command)
 	if err != nil {
-		delete(h.requests, r.number) // we built it, so a retry would fail too
+		delete(h.requests, r.number) // the command is invalid, so a retry would fail too
 		return
 	}
 	h.send(&Request{r.number, b})
@@ -156,7 +156,7 @@ func (h *Holder) keepAlive() {
 
 // Next returns the latest time at which Tick must be called.
 func (h *Holder) Next() time.Duration {
-	next := h.lastTick + h.length/6 // often enough to detect a gap
+	next := h.lastTick + h.length/6 // often enough to tell a suspend from the usual time between ticks
 	if h.session.Epoch != 0 {
 		next = min(next, h.lastKeepAlive+h.keepAliveInterval())
 	}
@@ -223,8 +223,9 @@ func (h *Holder) UnansweredFor(now time.Duration) time.Duration {
 	return now - h.unansweredSince - h.stalled(now)
 }
 
-// stalled returns how long this process was stopped while a KeepAlive was unanswered. That time must not count as the
-// leader's silence. In this state Tick is due every resendInterval, so a much longer gap shows a stop.
+// stalled returns how long this process was stopped while a KeepAlive was unanswered. That time must not count as a
+// delay of the leader. While a KeepAlive is unanswered, Tick is due every resendInterval, so a much longer gap shows a
+// stop.
 func (h *Holder) stalled(now time.Duration) time.Duration {
 	if gap := now - h.lastTick; h.unansweredSince != 0 && gap > 2*resendInterval {
 		return now - max(h.lastTick, h.unansweredSince)

@@ -16,8 +16,8 @@ import (
 // the paths that are in the way.
 
 const (
-	idleTime   = 10 * time.Second // without a use, until a delegation shrinks
-	maxRemnant = 64               // paths in a remnant: those that were used last
+	idleTime   = 10 * time.Second // how long a delegation may be unused before it shrinks
+	maxRemnant = 64               // the most paths that an idle delegation keeps: those used last
 )
 
 // noteUse records that a use of s begins under k.
@@ -31,7 +31,7 @@ func (k *holding) noteUse(now time.Duration, s Scope) {
 	}
 }
 
-// lastUsed returns up to maxRemnant different paths, in the order of their last uses.
+// lastUsed returns the last maxRemnant different paths for which k was used, the most recent last.
 func (k *holding) lastUsed() (paths []Scope) {
 	for _, s := range slices.Backward(k.used) {
 		if len(paths) < maxRemnant && !slices.Contains(paths, s) {
@@ -64,7 +64,7 @@ func (h *Holder) shrinkIdle() {
 	for _, id := range h.sortedClaims() {
 		k := h.claims[id]
 		if k.mayShrink() && h.now >= k.usedAt+idleTime {
-			k.usedAt = h.now // if it is still there after another idleTime, this is repeated
+			k.usedAt = h.now // if k is still held after another idleTime, try again
 			if h.LeaseValid(h.now) && !h.usesDependOn(k, k.scopes...) {
 				h.shrink(k)
 			}
@@ -73,7 +73,8 @@ func (h *Holder) shrinkIdle() {
 	}
 }
 
-// shrink requests the remnant of k, or releases k if nothing is to remain.
+// shrink requests a smaller delegation, the remnant, for the paths that the idle delegation k was last used for. If
+// there are none, it releases k.
 func (h *Holder) shrink(k *holding) {
 	paths := slices.DeleteFunc(k.lastUsed(), func(s Scope) bool { return !h.mayRemain(k, s) })
 	if len(paths) > 0 {
@@ -86,13 +87,13 @@ func (h *Holder) shrink(k *holding) {
 	h.releaseWhenUnused(k)
 }
 
-// mayRemain reports whether the path s may go into the remnant of k: k is still held and covers s, and no other claim
-// of this node is for exactly that path.
+// mayRemain reports whether the path s may be kept when the idle delegation k shrinks: k is still held and covers s,
+// and no other claim of this node is for exactly that path.
 func (h *Holder) mayRemain(k *holding, s Scope) bool {
 	return h.claims[k.Request] == k && k.covers(s) && (h.byScope[s] == nil || h.byScope[s] == k)
 }
 
-// remnantGranted replaces the idle delegation by its remnant k.
+// remnantGranted releases an idle delegation now that k, the smaller delegation for its last used paths, is granted.
 func (h *Holder) remnantGranted(k *holding) {
 	wide := k.remnantOf
 	k.remnantOf = nil
@@ -116,12 +117,14 @@ func (h *Holder) releaseWhenUnused(k *holding) {
 	}
 }
 
-// maxRemnantBlocks is how often a remnant may keep another node from getting a delegation of a directory, before it is
-// recalled. Until then, that node pays a round trip for each file there.
+// maxRemnantBlocks is how often the remnant of an idle delegation (its last used paths) may keep another node from
+// getting a delegation of a directory, before it is recalled. Until then, that node pays a round trip for each file
+// there.
 const maxRemnantBlocks = 8
 
-// noteRemnants is called for each held claim c. It registers c if c is a remnant. If c wanted a tree and did not get
-// one, it counts that against the other nodes' remnants in c's directory, and recalls those that reach the limit.
+// noteRemnants is called for each held claim c. It registers c if c is a remnant: the paths that a node has kept of an
+// idle delegation. If c wanted a tree and did not get one, it counts that against the other nodes' remnants in c's
+// directory, and recalls those that reach the limit.
 func (srv *Server) noteRemnants(c *claim) {
 	if c.Delegation && c.Why == whyIdle {
 		srv.remnants[c.Request] = 0

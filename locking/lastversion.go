@@ -17,22 +17,24 @@ import (
 // Invariant: a record for part of a tree is newer than the record for the whole tree, except in the parts that the
 // latter excludes. The oldest records are evicted first, so eviction never makes an old version look like the newest.
 
-// A lastVersion records the version that a holder left in a scope. An empty version means that it was lost.
+// A lastVersion records the version that a holder left in a scope. An empty version means that it is unknown, as when
+// the holder's lock expired before it could report one.
 type lastVersion struct {
 	LastVersion
 	except    []Scope // parts of the scope that the record does not apply to
 	treeNode  *lockNode
 	item      *list.Element
 	index     uint64 // log index at which it was recorded
-	lastGrant uint64 // the last grant that included it
+	lastGrant uint64 // the number of the last grant that included it, so that none does so twice
 }
 
-// lastVersions is the bounded set of all records. They are stored in the nodes of the lockTree.
+// lastVersions stores the versions that holders left when they released their locks, up to a limit. The records are in
+// the nodes of the lockTree.
 type lastVersions struct {
 	tree   *lockTree
 	order  *list.List // of *lastVersion, oldest first
 	bytes  int        // total size of scopes and versions
-	grants uint64     // number of calls of fillGrant
+	grants uint64     // numbers the grants that fillGrant has filled
 }
 
 func (l *LastVersion) size() int { return len(l.Scope.Path) + len(l.Version) }
@@ -45,7 +47,8 @@ func slot(k ScopeKind) int {
 	return 0
 }
 
-// lostSince reports whether the version of a scope that covers s was lost after the given log index.
+// lostSince reports whether a lock that covered s has ended after the given log index without a report of the version
+// that its holder left.
 func (ls *lastVersions) lostSince(s Scope, index uint64) (lost bool) {
 	ls.above(s, func(l *lastVersion) {
 		lost = lost || l != nil && l.Version == "" && l.index > index && l.covers(s)
@@ -54,7 +57,8 @@ func (ls *lastVersions) lostSince(s Scope, index uint64) (lost bool) {
 }
 
 // record stores l at a log index, and drops the older records within its scope. It keeps those that overlap except. It
-// also keeps the versions below l that were lost after the index seen, because l was computed without them.
+// also keeps the records below l that mark a version as unknown and are later than the log index seen, because l was
+// computed without those versions.
 func (ls *lastVersions) record(l LastVersion, except []Scope, index, seen uint64) {
 	var kept []*lastVersion
 	if at := ls.tree.find(l.Scope); at != nil {
@@ -91,8 +95,8 @@ func (ls *lastVersions) forget(l *lastVersion) {
 	ls.tree.drop(l.treeNode)
 }
 
-// forgetBelow drops the records at and below at, unless they overlap except. It also keeps the losses after the index
-// seen, and returns those.
+// forgetBelow drops the recorded versions at and below at, unless they overlap except. It also keeps, and returns, the
+// records that mark a version as unknown and are later than the log index seen.
 func (ls *lastVersions) forgetBelow(at *lockNode, except []Scope, seen uint64) (lost []*lastVersion) {
 	var all []*lastVersion
 	at.eachVersion(func(l *lastVersion) { all = append(all, l) })
@@ -108,7 +112,7 @@ func (ls *lastVersions) forgetBelow(at *lockNode, except []Scope, seen uint64) (
 	return lost
 }
 
-// eachVersion calls each for the records at and below this node, wider scopes first. The node may be nil.
+// eachVersion calls each for the recorded versions at and below this node, wider scopes first. The node may be nil.
 func (at *lockNode) eachVersion(each func(*lastVersion)) {
 	if at == nil || at.versionsBelow == 0 {
 		return
@@ -140,7 +144,8 @@ func (ls *lastVersions) fillGrant(g *Grant, scopes, except []Scope) {
 	}
 }
 
-// addCover adds the newest record that covers s, and the records for the parts of s that it excludes.
+// addCover adds to the grant the newest recorded version that covers s, and those for the parts of s that this record
+// excludes. If there is none, it marks the grant as Unknown.
 func (ls *lastVersions) addCover(t *grantBuilder, s Scope) {
 	l := ls.newestCovering(s)
 	if l == nil {
@@ -155,7 +160,7 @@ func (ls *lastVersions) addCover(t *grantBuilder, s Scope) {
 	}
 }
 
-// newestCovering returns the newest record that covers s, or nil.
+// newestCovering returns the newest recorded version that covers s, or nil.
 func (ls *lastVersions) newestCovering(s Scope) (found *lastVersion) {
 	ls.above(s, func(l *lastVersion) {
 		if l != nil && l.covers(s) {
@@ -165,7 +170,8 @@ func (ls *lastVersions) newestCovering(s Scope) (found *lastVersion) {
 	return found
 }
 
-// above calls each for the records of s and its enclosing trees, outermost first. It passes nil for a missing record.
+// above calls each for the recorded versions of s and its enclosing trees, outermost first. It passes nil for a missing
+// record.
 func (ls *lastVersions) above(s Scope, each func(*lastVersion)) {
 	if s.Kind == Name {
 		if at := ls.tree.find(s); at != nil {
@@ -184,14 +190,14 @@ func (ls *lastVersions) above(s Scope, each func(*lastVersion)) {
 	}
 }
 
-// A grantBuilder is a grant that is being filled in.
+// A grantBuilder adds the versions that earlier holders left to a Grant, and limits their size.
 type grantBuilder struct {
 	*Grant
 	mark uint64
 	size int
 }
 
-// add adds l to the grant, once. It sets Unknown instead if the version is lost, or the grant is full.
+// add adds l to the grant, once. It sets Unknown instead if the record has no version, or the grant is full.
 func (t *grantBuilder) add(l *lastVersion) {
 	if l.lastGrant == t.mark {
 		return

@@ -13,8 +13,8 @@ import (
 // well before the loan expires here, and before the lender's lease does.
 
 const (
-	// LoanLength is how long a borrower may rely on a loan, counted from before its request. The leader waits this long
-	// before it ends the session of a dead process.
+	// LoanLength is how long a node may rely on paths that it has borrowed from a nearby node's delegation, counted
+	// from before its request. The leader waits this long before it ends the session of a dead process.
 	LoanLength = 250 * time.Millisecond
 	// loanWait is how long a lender waits for a loan to be returned.
 	loanWait = 4 * LoanLength
@@ -27,7 +27,8 @@ type Loan struct {
 	until  time.Duration
 }
 
-// Lend lends scopes. It returns nil unless delegations cover all of them, and this node neither uses nor wants any.
+// Lend lends scopes to another node for one change. It returns nil unless delegations cover all of them, and this node
+// neither uses nor wants any.
 func (h *Holder) Lend(now time.Duration, scopes []Scope) *Loan {
 	l := &Loan{Scopes: scopes, until: now + loanWait}
 	if l.until >= h.leaseEnd {
@@ -61,7 +62,7 @@ func (h *Holder) wanted(s Scope) bool {
 	return false
 }
 
-// lent reports whether anything in s is lent.
+// lent reports whether anything in s is lent to another node.
 func (h *Holder) lent(s Scope) bool {
 	return slices.ContainsFunc(h.loans, func(l *Loan) bool { return slices.ContainsFunc(l.Scopes, s.Overlaps) })
 }
@@ -77,8 +78,9 @@ func (h *Holder) EndLoan(l *Loan) {
 	}
 }
 
-// expireLoans releases the scopes of overdue loans to the table, so that the next change there gets a higher token,
-// which fences the borrower. The borrower's versions are unknown here, so for a while the next holders ask all peers.
+// expireLoans releases the scopes of overdue loans to the table, so that the next change there gets a higher token than
+// a late change of the borrower. The borrower's versions are unknown here, so for a while the next holders ask all
+// peers for the newest version.
 func (h *Holder) expireLoans() {
 	for len(h.loans) > 0 && h.now >= h.loans[0].until {
 		l := h.loans[0]

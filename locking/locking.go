@@ -76,7 +76,7 @@ type Session struct {
 // A Token is the fencing token of a grant. Tokens are unique, and a later grant has a greater token. The zero value
 // means no grant.
 type Token struct {
-	Generation uint64 // of the table
+	Generation uint64 // of the table that made the grant; it rises when a table is replaced or recovered
 	Index      uint64 // the log index, or higher if one command grants several claims
 }
 
@@ -111,19 +111,19 @@ func nameIn(names []string, what string, n uint8) string {
 const (
 	MaxCommand = 512 << 10 // bytes; replicating one entry must not delay heartbeats
 	maxScopes  = 16384     // in one command
-	MaxPath    = 4096      // bytes
+	MaxPath    = 4096      // bytes in the path of a scope
 	maxName    = 256       // bytes in the name of a named lock
 	maxText    = 256       // bytes in an owner, a host or a reason
 	MaxVersion = 4096      // bytes in LastVersion.Version
 	maxPermits = 10000
-	MaxWaiters = 100 // on one path or name
+	MaxWaiters = 100 // queued claims on one path or name
 	MaxExcept  = 16  // exclusions in a delegation; if it needs more, it is released
 
 	MinTTL     = time.Second
 	MaxTTL     = 24 * time.Hour
-	maxFreeTTL = 90 * 24 * time.Hour // TTL of a free claim
+	maxFreeTTL = 90 * 24 * time.Hour // TTL of a claim that is bound to no session
 	MaxWait    = 10 * time.Minute
-	minLength  = time.Second // of a session
+	minLength  = time.Second // the shortest timeout of a session
 	MaxLength  = 10 * time.Minute
 
 	maxOwners            = 1024

@@ -17,7 +17,8 @@ type lockNode struct {
 	children []*lockNode
 	held     []entry // sorted by token
 	waits    []entry // sorted by seq
-	// versions has the record for the path or name itself, and the one for its tree: see slot.
+	// versions has the version that the last holder left for the path or name itself, and the one for its whole tree:
+	// see slot.
 	versions [2]*lastVersion
 	// Counts for this node and its descendants, so that walks can skip empty branches.
 	heldBelow, waitsBelow, versionsBelow int
@@ -120,7 +121,7 @@ func (p *lockTree) drop(at *lockNode) {
 	}
 }
 
-// count adds to the counters of at and of all its ancestors.
+// count adds to the numbers of held claims, queued claims and recorded versions, in at and in all its ancestors.
 func (at *lockNode) count(held, waits, lefts int) {
 	for ; at != nil; at = at.parent {
 		at.heldBelow += held

@@ -58,7 +58,7 @@ type Answer struct {
 type KeepAlive struct {
 	Number  uint64
 	Session Session
-	Digest  uint64 // of the claims that the node believes it has
+	Digest  uint64 // a hash of the claims that the node believes it has
 }
 
 // An Alive answers a KeepAlive. It promises that the session lasts for its length from when the KeepAlive was sent.
@@ -85,7 +85,7 @@ type Renewed struct {
 // A WaitReport says that a program waits for a lock while it holds others: see deadlock.go. If that is a deadlock, the
 // leader answers with a Gone whose Request is Wait.
 type WaitReport struct {
-	Wait  RequestID // of the wait, not of a claim
+	Wait  RequestID // identifies the wait, and not a claim
 	Wants Scope
 	Keeps []Scope // the locks of its node that stay until the wait ends
 }
@@ -94,7 +94,7 @@ type WaitReport struct {
 type ClaimUpdate struct {
 	Request   RequestID
 	Index     uint64 // log index at which Result was true
-	Number    uint64 // the last message received from the holder
+	Number    uint64 // the number of the last message received from the holder
 	Remaining time.Duration
 	Result    []byte
 }
@@ -125,9 +125,9 @@ type State struct {
 type ClaimState struct {
 	Request RequestID
 	Token   Token   // zero if the claim is queued
-	Free    []Scope // scopes of a free claim, which the node may have forgotten
-	Mode    Mode    // of a free claim
-	Omitted bool    // the claim is free, and a later State has its scopes
+	Free    []Scope // the scopes, if the claim outlives sessions: the node may have forgotten it
+	Mode    Mode    // set together with Free
+	Omitted bool    // the claim outlives sessions, but its scopes did not fit: a later State has them
 }
 
 const (

@@ -15,7 +15,8 @@ const (
 	// WhyProgram marks a lock that a program holds in a mount, by flock or fcntl. An exclusive one is a delegation on
 	// one path, which its node returns when the program unlocks.
 	WhyProgram = "in the mount"
-	// whyInUse marks a delegation for scopes that its node already holds under another claim.
+	// whyInUse marks a delegation for scopes that its node already holds under another claim: an upgrade of a shared
+	// lock, or the separate claim of a long use.
 	whyInUse = "in use"
 	// whyIdle marks what remains of an idle delegation: see idle.go.
 	whyIdle = "idle"

@@ -17,11 +17,13 @@ import (
 // earlier Upgrade, which waits for this node's shared lock, or a wait that a WaitReport describes.
 const Deadlock = "deadlock"
 
-// mayOvertake reports whether c is of a kind that a node requests while it may already hold the scope: the lock of a
-// program, an upgrade, or the dedicated claim of a long use.
+// mayOvertake reports whether c may be granted ahead of the queue, because it is of a kind that a node requests while
+// it may already hold the scope: the lock of a program, an upgrade of a shared lock, or the separate claim of a long
+// use.
 func (c *Claim) mayOvertake() bool { return c.OfProgram() || c.Delegation && c.Why == whyInUse }
 
-// queued notes that c waits.
+// queued records that the claim c is queued, so that its node is notified of the grant, and whether c may overtake
+// other queued claims.
 func (srv *Server) queued(c *Claim) {
 	srv.waits[c.Request] = true
 	if c.mayOvertake() {
@@ -29,8 +31,8 @@ func (srv *Server) queued(c *Claim) {
 	}
 }
 
-// unblockSecondClaims ends the waits that keep second claims from being granted. It also refuses an upgrade that would
-// deadlock.
+// unblockSecondClaims lets a node get a second claim on a scope that it already holds, by ending the waits of the other
+// nodes that are queued ahead. It also refuses an upgrade of a shared lock that would deadlock.
 func (srv *Server) unblockSecondClaims() {
 	for _, id := range slices.SortedFunc(maps.Keys(srv.secondClaims), compareIDs) {
 		c := srv.table.claims[id]
@@ -78,7 +80,8 @@ func (t *Table) queuedBefore(c *claim, s Scope) (list []*claim) {
 	return list
 }
 
-// deadlocks reports whether c is the later of two upgrades, each of which waits for the other's shared lock.
+// deadlocks reports whether c is the later of two requests to make a shared lock exclusive, each of which waits for the
+// other's shared lock.
 func (t *Table) deadlocks(c *claim) bool {
 	return slices.ContainsFunc(c.Scopes, func(s Scope) bool {
 		upgrades := func(o *claim) bool { return o.Delegation && o.mayOvertake() && t.heldBy(o.owner, s, true) != nil }
@@ -86,7 +89,8 @@ func (t *Table) deadlocks(c *claim) bool {
 	})
 }
 
-// overtaken returns the queued claims that wait for c's node and block c. It returns none while a holder blocks c.
+// overtaken returns the queued claims that c has to overtake: they are ahead of c, and wait for a lock that c's node
+// already holds. It returns none while a held claim blocks c, or if one of them must keep its place.
 func (t *Table) overtaken(c *claim) (list []*claim) {
 	for _, s := range c.Scopes {
 		if t.holderOf(s, c, false) != nil {

@@ -16,15 +16,16 @@ import (
 // a lock twice.
 
 const (
-	maxEnded        = 16                 // ended sessions that a holder remembers
-	maxExpiredLocks = 1024               // expired locks that a server remembers
+	maxEnded        = 16                 // ended sessions whose range of tokens a holder remembers
+	maxExpiredLocks = 1024               // expired locks of programs that a server remembers
 	expiredLockLife = 4 * 24 * time.Hour // how long it remembers each: a long weekend
-	// regainTime replaces expiredLockLife once the node has opened a new session. It is short because the program may
-	// have exited, and would then never ask.
+	// regainTime is how long the server still remembers a program's expired lock once its node has opened a new
+	// session. It is short because the program may have exited, and would then never ask.
 	regainTime = time.Minute
 )
 
-// Regain returns the request for an expired lock. It is refused if another node has the lock.
+// Regain returns the request that takes a program's lock again after it has expired. It is refused if another node has
+// the lock.
 func Regain(scopes []Scope, shared bool, owner string) *Acquire {
 	c := Upgrade(scopes)
 	if shared {
@@ -34,8 +35,8 @@ func Regain(scopes []Scope, shared bool, owner string) *Acquire {
 	return c
 }
 
-// previous returns the highest token in the records that cover paths, for Grant.Previous. It returns zero if a scope is
-// no single path, or has no record.
+// previous returns the highest token under which an earlier holder has left a version that covers one of paths, for
+// Grant.Previous. It returns zero if a scope is no single path, or has no record.
 func (ls *lastVersions) previous(paths []Scope) (highest Token) {
 	for _, s := range paths {
 		if s.Kind != OnePath || ls.newestCovering(s) == nil {
@@ -117,7 +118,8 @@ func (p programLocks) ended(now time.Duration, id RequestID, cause Cause) {
 	}
 }
 
-// returned shortens the time for which a node's expired locks are remembered, because it has opened a new session.
+// returned shortens the time for which the expired locks of a node's programs are remembered, because the node has
+// opened a new session.
 func (p programLocks) returned(now time.Duration, node NodeID) {
 	for id, l := range p {
 		if l.node == node {
@@ -127,8 +129,9 @@ func (p programLocks) returned(now time.Duration, node NodeID) {
 	}
 }
 
-// narrowDesired shrinks c.Desired until it contains no expired lock that c does not ask for, and reports whether it has
-// changed. The held locks of other nodes count too, because they may expire while c is queued.
+// narrowDesired shrinks c.Desired, the tree to which the delegation may be widened, until it contains no program's
+// expired lock that c does not ask for, and reports whether it has changed. The held locks of other nodes count too,
+// because they may expire while c is queued.
 func (p programLocks) narrowDesired(c *Acquire) bool {
 	if len(p) == 0 || c.Desired.Kind != Tree {
 		return false
@@ -145,7 +148,7 @@ func (p programLocks) narrowDesired(c *Acquire) bool {
 	return c.Desired != before
 }
 
-// deepestDesired returns the path of the narrowest tree that c could desire instead.
+// deepestDesired returns the path of the narrowest tree to which c.Desired can shrink and still cover c's scopes.
 func deepestDesired(c *Acquire) string {
 	if around := Around(c.Scopes); c.Desired.Covers(around) {
 		return around.Path

@@ -50,7 +50,8 @@ func (h *Holder) markRecalled(k *holding, needed []Scope) {
 	k.recalled = needed
 }
 
-// releaseRecalled emits Give events for the recalled scopes that are not in use.
+// releaseRecalled begins to release the recalled scopes that are not in use: it emits Give events, which ask the caller
+// for their last versions.
 func (h *Holder) releaseRecalled() {
 	var due []*holding
 	for _, k := range h.claims {
@@ -105,13 +106,14 @@ func (h *Holder) scopeToRelease(k *holding, n Scope) Scope {
 	return dir
 }
 
-// Give releases the scopes of a Give event. left must cover all changes since this node has held any of them, including
-// changes under other claims. seen is what HighestIndex returned before left was computed.
+// Give releases the recalled scopes that a Give event has named. left has their versions for the next holder, and must
+// cover all changes since this node has held any of them, including changes under other claims. seen is what
+// HighestIndex returned before left was computed.
 func (h *Holder) Give(now time.Duration, id RequestID, left []LastVersion, seen uint64) error {
 	h.now = now
 	k := h.claims[id]
 	if k == nil || k.releasing == nil {
-		return nil // it was lost meanwhile
+		return nil // the claim has ended meanwhile
 	}
 	left = h.trustedVersions(left)
 	var c Command = &Narrow{Request: id, Session: k.Session, Except: k.releasing, Left: left, Seen: seen}
@@ -122,8 +124,8 @@ func (h *Holder) Give(now time.Duration, id RequestID, left []LastVersion, seen 
 		if !k.releaseWhole {
 			return err
 		}
-		// The versions of so many scopes do not fit in a command. Abandon the claim, so that the next holder asks
-		// everyone.
+		// The versions of so many scopes do not fit in a command. Abandon the claim, so that the next holder asks all
+		// members for the newest versions.
 		c = &End{Endings: []Ending{{Request: id, Token: k.token}}, Cause: Abandoned}
 	}
 	if k.releaseWhole {

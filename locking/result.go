@@ -46,7 +46,7 @@ const (
 	NoRoom     Reason = 8  // the claim would have too many exclusions, and must be released
 	OutOfOrder Reason = 9  // the log index is not above the last one
 	Elsewhere  Reason = 10 // the request with this ID is active through another node, which gets its outcome
-	Freed      Reason = 11 // like Over, but its holder released it
+	Freed      Reason = 11 // the request with this ID was granted, and its holder has released it
 )
 
 var reasonNames = [...]string{
@@ -61,14 +61,15 @@ func (r Reason) String() string { return nameIn(reasonNames[:], "reason", uint8(
 type Grant struct {
 	Token  Token
 	Scopes []Scope       // replaces the requested scopes, unless it is nil
-	Except []Scope       // exclusions from the scopes
+	Except []Scope       // the parts of the scopes that are not granted
 	Left   []LastVersion // the versions that earlier holders left there
 	// Unknown means that Left is incomplete. The newest version may be on any member, so the holder must ask all that
 	// it can reach.
 	Unknown bool
 	Again   bool // it was granted before this request, and its TTL started then
 	// Previous is the highest token of the exclusive claims that have ended in the scopes, or zero if that is unknown.
-	// It is set only for the locks of programs, for upgrades and for dedicated claims: see reacquire.go.
+	// It is set only for the locks of programs, for upgrades of shared locks and for the separate claims of long uses:
+	// see reacquire.go.
 	Previous Token
 }
 

@@ -50,12 +50,12 @@ type Server struct {
 	timers   map[RequestID]*timer
 	recalls  map[RequestID]sentRecall // delegations that block another claim
 	waits    map[RequestID]bool       // queued claims
-	// secondClaims has the queued claims that may overtake others (queuejump.go), each with the time at which an End
-	// was last proposed for its sake, or 0.
+	// secondClaims has the queued claims whose node may already hold the scope, and which may therefore overtake others
+	// (queuejump.go). The value is when the server last proposed to end the waits ahead of the claim, or 0.
 	secondClaims map[RequestID]time.Duration
 	pending      map[requestKey]bool      // requests that were proposed and are not answered yet
-	renewals     map[RequestID]requestKey // to be answered once the new TTL is in the log
-	remnants     map[RequestID]int        // how often each remnant was in the way: see idle.go
+	renewals     map[RequestID]requestKey // Renew messages to answer once the new TTL is in the log
+	remnants     map[RequestID]int        // how often the rest of an idle delegation was in the way: see idle.go
 	stuck        []*stuckProgram
 	programs     programLocks
 	changes      []Change
@@ -88,7 +88,7 @@ type requestKey struct {
 	number uint64
 }
 
-// sessionState is the server's state for one session.
+// sessionState is what the leader knows of one node's session beyond the table: its timer, and its unanswered recalls.
 type sessionState struct {
 	epoch   uint64
 	length  time.Duration
@@ -96,9 +96,9 @@ type sessionState struct {
 	number  uint64        // of the last message received
 	closing time.Duration // when its Close was last proposed, or 0
 
-	unanswered map[RequestID]sentRecall // the recalls since its last message
+	unanswered map[RequestID]sentRecall // the recalls sent to the node since its last message
 
-	nextDescribed int // the position of the first claim whose scopes the next State has
+	nextDescribed int // the claim at which the next State resumes listing scopes: see owner.state
 }
 
 // A timer tracks the TTL of a held claim, the wait limit of a queued one, or the end of a removed node's claim.
@@ -130,7 +130,7 @@ func NewServer(t *Table, now time.Duration) *Server {
 	return k
 }
 
-// reset resets the server and restarts all timers.
+// reset rebuilds the server's state from the table, and restarts all timers.
 func (srv *Server) reset() {
 	srv.sessions = make(map[NodeID]*sessionState)
 	srv.timers = make(map[RequestID]*timer)
@@ -227,7 +227,7 @@ func (srv *Server) send(to NodeID, m Message, verify bool) {
 func (srv *Server) propose(c Command, from requestKey) {
 	b, err := Encode(c)
 	if err != nil {
-		return // we built it, so a retry would fail too
+		return // the command is invalid, so a retry would fail too
 	}
 	srv.out.Propose = append(srv.out.Propose, Proposal{b, from})
 }
@@ -264,8 +264,8 @@ func (srv *Server) isExpiring(of Session) bool {
 	return s != nil && s.epoch == of.Epoch && s.closing == 0 && srv.now >= s.last+grace(s.length)
 }
 
-// isAllowed reports whether a node is allowed to request c. It may act on its own session and claims, end free claims,
-// and force the release of any claim.
+// isAllowed reports whether a node is allowed to request c. It may act on its own session and claims, end claims that
+// are bound to no session, and force the release of any claim.
 func (srv *Server) isAllowed(from NodeID, c Command) bool {
 	switch c := c.(type) {
 	case *Open:
@@ -288,8 +288,8 @@ func (srv *Server) isAllowed(from NodeID, c Command) bool {
 	return false
 }
 
-// keepAlive extends a node's session, or answers that it is over. If the node's digest differs from the table's, it
-// also sends the list of the node's claims.
+// keepAlive extends a node's session, or answers that it is over. If the node's hash of its claims differs from the
+// table's, it also sends the list of the node's claims.
 func (srv *Server) keepAlive(from NodeID, m *KeepAlive) {
 	s := srv.sessions[from]
 	if m.Session.Node != from {
@@ -319,9 +319,9 @@ func (o *owner) digest() (d uint64) {
 	return d
 }
 
-// state lists the claims of o. The scopes of all its free claims may not fit into one message, so it describes only
-// those from position first on that do fit, and marks the others as omitted. The holder's digest then still differs,
-// and the next State continues at next.
+// state lists the claims of o. The scopes of all those that outlive sessions may not fit into one message, so it
+// describes only those from position first on that do fit, and marks the others as omitted. The holder's digest then
+// still differs, and the next State continues at next.
 func (o *owner) state(index uint64, first int) (m *State, next int) {
 	m = &State{Session: o.session(), Index: index}
 	room := maxStateBytes
@@ -470,7 +470,7 @@ func (srv *Server) recallFor(c *Claim) {
 	}
 }
 
-// aged answers the renewal that was waiting for the claim's TTL to be logged.
+// aged answers the Renew message, if any, that was waiting for the claim's full TTL to be in the log.
 func (srv *Server) aged(id RequestID) {
 	a, ok := srv.renewals[id]
 	c, t := srv.table.claims[id], srv.timers[id]

@@ -20,7 +20,7 @@ func (srv *Server) Died(now time.Duration, node NodeID) {
 
 // Crashed ends the delegations and the programs' locks of a node whose process appears, from the network, to have
 // exited. That guess may be wrong. So the node's explicit locks last until its session expires: they may protect other
-// things than files, where no token fences the holder.
+// things than files, where no token outranks the late changes of a holder that is still alive.
 func (srv *Server) Crashed(now time.Duration, node NodeID) {
 	srv.now = now
 	for _, id := range slices.SortedFunc(maps.Keys(srv.table.claims), compareIDs) {
@@ -42,13 +42,13 @@ func (srv *Server) Removed(now time.Duration, node NodeID) {
 			continue
 		}
 		srv.timers[c.Request] = &timer{cause: Forced, deadline: now}
-		if c.Delegation { // its loans may still be in use
+		if c.Delegation { // nodes that have borrowed paths of it may still rely on them
 			srv.timers[c.Request].deadline += LoanLength
 		}
 	}
 }
 
-// endSessions proposes to close the sessions that have been silent for too long.
+// endSessions proposes to close the sessions whose node has sent no KeepAlive for too long.
 func (srv *Server) endSessions() {
 	for _, node := range slices.SortedFunc(maps.Keys(srv.sessions), compareIDs) {
 		s := srv.sessions[node]

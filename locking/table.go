@@ -26,7 +26,7 @@ type Table struct {
 	generation uint64
 	index      uint64 // of the last command
 	lastToken  uint64 // the Index of the last token
-	seq        uint64 // of the last claim
+	seq        uint64 // the number of the last claim, in request order
 
 	owners       map[NodeID]*owner
 	claims       map[RequestID]*claim
@@ -35,7 +35,8 @@ type Table struct {
 	finished     *finished
 	waiting      int // number of queued claims
 	scopes       int // number of scopes in all claims
-	// searches numbers the searches in tree, so that each can visit a claim only once: see claim.lastSearch.
+	// searches numbers the searches for overlapping claims, so that each can visit a claim only once: see
+	// claim.lastSearch.
 	searches uint64
 }
 
@@ -106,7 +107,7 @@ func (t *Table) apply(index uint64, command []byte) Result {
 func (t *Table) Raise(generation uint64) { (&Raise{generation}).apply(t) }
 
 // apply starts a new generation. A recovered table may be older than what its nodes have seen, so all sessions end and
-// all last versions are dropped. Free claims stay, with their old tokens.
+// all last versions are dropped. Held claims that are bound to no session stay, with their old tokens.
 func (c *Raise) apply(t *Table) Result {
 	if c.Generation <= t.generation {
 		return Result{Status: Done}
@@ -160,7 +161,7 @@ func (c *Open) apply(t *Table) Result {
 	if o != nil && o.epoch != 0 {
 		t.endSession(o, Closed)
 	}
-	if o = t.owners[c.Node]; o == nil { // otherwise it has free claims, which outlive sessions
+	if o = t.owners[c.Node]; o == nil { // otherwise the node has claims that outlive its sessions
 		o = &owner{node: c.Node}
 		t.owners[c.Node] = o
 	}
@@ -182,8 +183,8 @@ func (c *Close) apply(t *Table) Result {
 	return Result{Status: Done}
 }
 
-// endSession ends o's session and the claims bound to it. It also ends o's queued free claims, because nobody would
-// receive their grants.
+// endSession ends o's session and the claims bound to it. It also ends o's queued claims that would outlive the
+// session, because nobody would receive their grants.
 func (t *Table) endSession(o *owner, cause Cause) {
 	session := o.session()
 	t.notifySession(SessionEnded, o, cause)
@@ -242,7 +243,7 @@ func (t *Table) recordLastVersions(c *claim, left []LastVersion, seen uint64) {
 		}
 		l.Token = c.Token
 		if t.lastVersions.lostSince(l.Scope, seen) {
-			l.Version = "" // the lost version may be newer
+			l.Version = "" // a lock has ended there since without a report, and may have left a newer version
 		}
 		t.lastVersions.record(l, within(c.Except, l.Scope), t.index, seen)
 	}
@@ -271,7 +272,7 @@ func (t *Table) finish(c *claim, cause Cause, by string) {
 	if !c.Held {
 		t.waiting--
 	}
-	// The holder has not reported its versions, so they are recorded as lost.
+	// The holder has not reported its versions, so they are recorded as unknown.
 	if c.Held && c.Mode == Exclusive && cause != Released {
 		for _, s := range c.Scopes {
 			t.lastVersions.record(LastVersion{Scope: s, Token: c.Token}, within(c.Except, s), t.index, t.index)

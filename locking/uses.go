@@ -15,10 +15,11 @@ import (
 // If other nodes are already queued for the scope, it overtakes them: see queuejump.go.
 
 const (
-	// longUseAfter is how long uses may delay a recall before they get dedicated claims.
+	// longUseAfter is how long uses may delay a recall before each gets a claim on its scope alone, so that the rest
+	// can be released.
 	longUseAfter = 200 * time.Millisecond
-	// maxLongUses is the most uses that get dedicated claims at once. A larger number is bulk work, which calls
-	// NarrowUse by itself.
+	// maxLongUses is the most uses that get claims of their own at once, because they delay a recall. A larger number
+	// is bulk work, which calls NarrowUse by itself.
 	maxLongUses = 256
 )
 
@@ -26,9 +27,9 @@ const (
 type use struct {
 	count     int
 	tokens    []Token       // of the claims under which the work began
-	dedicated *holding      // its dedicated claim once that is held, or nil
-	requested *holding      // a dedicated claim that is not granted yet, or nil
-	refusedAt time.Duration // when a dedicated claim was last refused, or 0
+	dedicated *holding      // the claim for this use alone, once it is held, or nil
+	requested *holding      // a claim for this use alone that is not granted yet, or nil
+	refusedAt time.Duration // when a claim for this use alone was last refused, or 0
 }
 
 // beginUse adds a use of s under the claims with the given tokens.
@@ -98,7 +99,8 @@ func (h *Holder) inUse(s Scope) bool {
 	return false
 }
 
-// usesDependOn reports whether a use in one of scopes depends on k.
+// usesDependOn reports whether work is in progress under the claim k in one of scopes, so that k cannot release them
+// yet.
 func (h *Holder) usesDependOn(k *holding, scopes ...Scope) bool {
 	for s, u := range h.uses {
 		if u.dependsOn(k) && slices.ContainsFunc(scopes, s.Overlaps) && k.covers(s) {
@@ -108,7 +110,7 @@ func (h *Holder) usesDependOn(k *holding, scopes ...Scope) bool {
 	return false
 }
 
-// dependsOn reports whether u began under k, or under a claim that k has replaced, and has no dedicated claim.
+// dependsOn reports whether u began under k, or under a claim that k has replaced, and has no claim of its own.
 func (u *use) dependsOn(k *holding) bool {
 	return u.dedicated == nil && slices.ContainsFunc(u.tokens, k.continuesToken)
 }
@@ -122,7 +124,7 @@ func (h *Holder) Declare(now time.Duration, s Scope, owner string) {
 	}
 }
 
-// requestDedicated requests a dedicated claim for the use of s, in place of any earlier request.
+// requestDedicated requests a delegation of s alone for its use u, in place of any earlier request.
 func (h *Holder) requestDedicated(s Scope, u *use, why, owner string) {
 	if u.requested != nil {
 		h.discard(u.requested)
@@ -136,7 +138,8 @@ func (h *Holder) requestDedicated(s Scope, u *use, why, owner string) {
 	u.requested.dedicated = true
 }
 
-// dedicatedGranted makes k the dedicated claim of its use.
+// dedicatedGranted moves a long use to k, the claim that was requested for that use alone, so that the wider delegation
+// can be released.
 func (h *Holder) dedicatedGranted(k *holding) {
 	s := k.scopes[0]
 	u := h.uses[s]
@@ -154,8 +157,8 @@ func (h *Holder) dedicatedGranted(k *holding) {
 	h.releaseRecalled()
 }
 
-// dedicatedRefused handles the refusal of the dedicated claim k, which has been dropped. If its wait was ended, it is
-// requested again at once. Otherwise isolateLongUses may retry later.
+// dedicatedRefused handles the refusal of k, a claim for one long use alone, which the holder has already dropped. If
+// its wait was ended, it is requested again at once. Otherwise isolateLongUses may retry later.
 func (h *Holder) dedicatedRefused(k *holding, reason Reason) {
 	s := k.scopes[0]
 	if u := h.uses[s]; reason == Over {
@@ -165,7 +168,7 @@ func (h *Holder) dedicatedRefused(k *holding, reason Reason) {
 	}
 }
 
-// detachDedicated detaches k from its use.
+// detachDedicated removes k from the long use for which it was requested.
 func (h *Holder) detachDedicated(k *holding) {
 	switch u := h.uses[k.scopes[0]]; {
 	case u == nil:
@@ -183,8 +186,8 @@ func (h *Holder) discard(k *holding) {
 	h.request(&End{Endings: []Ending{{Request: k.Request}}})
 }
 
-// isolateLongUses requests dedicated claims for the uses that have delayed the recall of a wider scope for
-// longUseAfter.
+// isolateLongUses requests a separate claim for each use that has delayed the recall of a wider scope for longUseAfter.
+// The wider scope can then be released while the use goes on.
 func (h *Holder) isolateLongUses() {
 	if h.recallCount == 0 {
 		return
@@ -208,7 +211,7 @@ func (h *Holder) isolateLongUses() {
 	}
 }
 
-// isDelayedBy reports whether a use of s keeps k from releasing other scopes, too.
+// isDelayedBy reports whether a use of s keeps k from releasing a recalled scope that is wider than s.
 func (k *holding) isDelayedBy(s Scope) bool {
 	wider := func(n Scope) bool { return n != s && n.Covers(s) }
 	return slices.ContainsFunc(k.recalled, wider) && k.covers(s) && !slices.Equal(k.scopes, []Scope{s})

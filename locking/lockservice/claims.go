@@ -38,7 +38,7 @@ func (d *Service) Claim(ctx context.Context, id locking.RequestID) (*locking.Cla
 // An answer is the leader's reply to a query.
 type answer struct {
 	claims    []locking.Claim
-	endReason locking.Reason // for a request without a claim
+	endReason locking.Reason // how the request ended, if the query was for one that has no claim
 }
 
 // askRequest takes the place of the scope kind in a query, and means that a request ID follows.

@@ -18,8 +18,8 @@ func (d *Service) now() time.Duration {
 	return now
 }
 
-// useTime is like now, but cheaper, and up to a millisecond behind. It is for the frequent calls such as Use and Check.
-// The margin of a lease is much larger than that error.
+// useTime returns the time since boot more cheaply than now does, but up to a millisecond behind. It is for the
+// frequent calls such as Use and Check. The margin of a lease is much larger than that error.
 func (d *Service) useTime() time.Duration {
 	now, err := d.quick.now(d.c.Clock)
 	if err != nil {
@@ -72,10 +72,11 @@ func (c *quickClock) now(clock func() (time.Duration, error)) (time.Duration, er
 // minSuspend is the smallest jump of the wall clock that counts. Leases have a larger margin.
 const minSuspend = 100 * time.Millisecond
 
-// started is the origin of wallLead.
+// started is when the process began. wallLead compares the two clocks from then on.
 var started = time.Now()
 
-// wallLead returns how far the wall clock has run ahead of Go's monotonic clock, or 0 if bootTime needs no such help.
+// wallLead returns how far the wall clock has run ahead of Go's monotonic clock, which reveals a suspend. It returns 0
+// on systems where bootTime counts a suspend by itself.
 func wallLead() time.Duration {
 	if !clockMayStop {
 		return 0

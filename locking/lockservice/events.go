@@ -48,8 +48,9 @@ func refusalOf(e locking.Event) error {
 	return &RefusedError{e.Result.Reason, e.Cause, e.Result.Blocker}
 }
 
-// granted delivers a grant to its waiter, and reports it to Config.Note. A free claim that the holder has adopted after
-// a restart has no waiter, and the previous process has already reported it.
+// granted delivers a grant to its waiter, and reports it to Config.Note for the audit log. A claim that this node has
+// found in the table after a restart, such as a check-out, has no waiter, and the previous process has already reported
+// it.
 func (d *Service) granted(e locking.Event) {
 	d.mu.Lock()
 	known := d.waiters[e.Request] != nil
@@ -147,7 +148,7 @@ func (d *Service) toHolder(now time.Duration, m locking.Message) {
 	})
 }
 
-// give releases recalled scopes, and reports their versions.
+// give releases the recalled scopes of a Give event, and reports their current versions for the next holder.
 func (d *Service) give(e locking.Event) {
 	d.mu.Lock()
 	seen := d.holder.HighestIndex()

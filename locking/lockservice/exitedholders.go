@@ -26,10 +26,10 @@ const (
 
 // A disconnected is the record of a node whose link has closed, and whose process may have exited.
 type disconnected struct {
-	process string        // its ownProcess string
+	process string        // the identity of the node's process: see ownProcess
 	since   time.Duration // when the link closed, or when it was found dead or crashed
-	dead    bool          // according to the kernel
-	crashed bool          // according to the network
+	dead    bool          // the kernel has confirmed that the process has exited
+	crashed bool          // its machine has reset the connection, and refuses a new one
 }
 
 // setProcess records a node's process identity.
@@ -60,7 +60,7 @@ func (d *Service) expireDead(now time.Duration) (next time.Duration) {
 			s.dead, s.since = true, now
 		}
 		switch past := now - s.since; {
-		case past < locking.LoanLength: // its loans may still be in use
+		case past < locking.LoanLength: // what it has lent may still be in use
 			next = exitPollInterval
 		case s.dead && d.server != nil:
 			d.server.Died(now, id)
@@ -84,7 +84,7 @@ func (d *Service) expireDead(now time.Duration) (next time.Duration) {
 // An owner is the process that has opened a node's session.
 type owner struct {
 	epoch   uint64 // of the session
-	process string // see ownProcess
+	process string // the identity of the process: see ownProcess
 
 	ended    time.Duration     // when the process was found to have exited, or 0
 	recalled locking.RequestID // the delegation that was being recalled then
@@ -93,7 +93,8 @@ type owner struct {
 // maxProcess bounds the name of a process, in bytes.
 const maxProcess = 256
 
-// announceSession sends this node's session epoch to each peer that lacks it. The caller holds the mutex.
+// announceSession tells each peer that does not know it yet which process owns this node's current lock session, so
+// that a leader can end the session when that process exits. The caller holds the mutex.
 func (d *Service) announceSession() {
 	epoch := d.holder.Session().Epoch
 	for _, l := range d.links {
@@ -125,14 +126,14 @@ func (d *Service) checkOwner(now time.Duration, l locking.Envelope) {
 	}
 }
 
-// expireOwners ends the sessions whose owners have exited, and returns the time until the next call. It does not touch
-// a later session of the same node. The caller holds the mutex.
+// expireOwners ends the sessions whose processes checkOwner has found to have exited, and returns the time until the
+// next call. It does not touch a later session of the same node. The caller holds the mutex.
 func (d *Service) expireOwners(now time.Duration) (next time.Duration) {
 	next = maxIdle
 	for id, o := range d.owners {
 		switch {
 		case o.ended == 0:
-		case now-o.ended < locking.LoanLength: // its loans may still be in use
+		case now-o.ended < locking.LoanLength: // what it has lent may still be in use
 			next = exitPollInterval
 		default:
 			if c, ok := d.table.Claim(o.recalled); ok && d.server != nil && c.Session.Epoch == o.epoch {

@@ -17,12 +17,13 @@ import (
 // why they are safe. This file chooses the recipient, and has the frames and the timeouts.
 
 const (
-	// handOverStep bounds each of the two waits for the recipient: until it has stored the offer, and until it votes.
+	// handOverStep bounds each of the two waits when the only voter hands its vote to another node: until that node has
+	// stored the table, and until it leads.
 	handOverStep = time.Second
-	// catchUpTime is how much of the first wait the recipient has to receive this node's changes.
+	// catchUpTime is how long the only voter waits for the node that is to get its vote to receive its file changes.
 	catchUpTime = 500 * time.Millisecond
-	// offerPause is the minimum time between two offers to the same node while this node keeps running. Each offer
-	// interrupts the lock service.
+	// offerPause is the minimum time between two attempts to hand the only vote to the same node while this node keeps
+	// running. Each attempt interrupts the lock service.
 	offerPause = time.Minute
 )
 
@@ -80,7 +81,7 @@ func (d *Service) returnDelegations(ctx context.Context) {
 // resign transfers the leadership to another node, if this one leads. ctx limits a transfer among several voters.
 func (d *Service) resign(ctx context.Context) {
 	if d.votesBesideServer() {
-		_ = d.Retire(ctx, d.c.Node) // if time runs out, it remains one of the voters
+		_ = d.Retire(ctx, d.c.Node) // if time runs out, this node remains one of the voters
 	}
 	s := d.quorum.Status()
 	if !s.Leading || len(s.Voters) != 1 {
@@ -102,8 +103,8 @@ func (d *Service) resign(ctx context.Context) {
 }
 
 // votesBesideServer reports whether this node is a laptop that is one of several voters, while a node that is always on
-// is connected. The leader would move the laptop's vote at its next review. It must happen before the laptop leaves,
-// because the remaining voters may be no majority.
+// is connected. The leader would move the laptop's vote at its next periodic check of the voters. That must happen
+// before the laptop leaves, because the remaining voters may be no majority.
 func (d *Service) votesBesideServer() bool {
 	s := d.quorum.Status()
 	if !d.c.Mobile || d.c.Witness || len(s.Voters) < 2 || !slices.Contains(s.Voters, nameOf(d.c.Node)) {
@@ -119,7 +120,8 @@ func (d *Service) votesBesideServer() bool {
 	return false
 }
 
-// chooseRecipient returns the link to the node that should get the vote, or nil. It prefers nodes that are always on.
+// chooseRecipient returns the link to the node that should replace this one as the only voter, or nil. It prefers nodes
+// that are always on.
 func (d *Service) chooseRecipient() (recipient *link) {
 	now := d.now()
 	d.mu.Lock()
@@ -170,7 +172,8 @@ func (d *Service) passVote(recipient *link) bool {
 	return false
 }
 
-// handOver gives the vote to the node at the other end of a link, and reports whether it has.
+// handOver makes the node at the other end of a link the only voter in place of this one, and reports whether that has
+// succeeded.
 func (d *Service) handOver(recipient *link) bool {
 	err := d.offerVote(recipient)
 	d.statusChanged() // the announcement lets the recipient take the vote
@@ -182,8 +185,8 @@ func (d *Service) handOver(recipient *link) bool {
 	return true
 }
 
-// offerVote stops the log, and sends the table to the recipient. It gives up the vote if the recipient has stored the
-// table and has this node's changes in time. Otherwise the log restarts.
+// offerVote stops the Raft log, and sends the table to the node that is to replace this one as the only voter. It gives
+// up the vote if the recipient has stored the table and has this node's changes in time. Otherwise the log restarts.
 func (d *Service) offerVote(recipient *link) error {
 	offer, err := d.quorum.Seal()
 	if err != nil {
@@ -208,15 +211,16 @@ func (d *Service) offerVote(recipient *link) error {
 	return d.quorum.Give(nameOf(recipient.id), offer)
 }
 
-// caughtUp waits briefly until a node has this node's changes, and reports whether it has all that a voter needs.
+// caughtUp waits briefly until a node has this node's file changes, and reports whether it has all that it needs to
+// become the only voter.
 func (d *Service) caughtUp(ctx context.Context, id locking.NodeID) bool {
 	ctx, cancel := context.WithTimeout(ctx, catchUpTime)
 	defer cancel()
 	return d.c.CatchUp == nil || d.c.CatchUp(ctx, id)
 }
 
-// offered stores and confirms another node's offer of the vote. If that node has already announced that it has given
-// the vote, this node goes on to take it.
+// offered stores and confirms the copy of the table that the only voter has sent in order to hand its vote to this
+// node. If that node has already announced that it has given the vote, this node goes on to take it.
 func (d *Service) offered(id locking.NodeID, offer quorum.Copy) {
 	if err := d.quorum.Keep(offer); err != nil {
 		d.log.Warn("this node cannot take over the vote on locks", "peer", nameOf(id), "cause", err)
@@ -234,7 +238,7 @@ func (d *Service) offered(id locking.NodeID, offer quorum.Copy) {
 	}
 }
 
-// offerStored notes that a node has stored this node's offer of the vote.
+// offerStored records that a node has stored the copy of the table with which this node offers it the only vote.
 func (d *Service) offerStored(id locking.NodeID, content []byte) error {
 	if len(content) != len(quorum.LogID{}) {
 		return fmt.Errorf("ID of an offer of %d bytes: %w", len(content), locking.ErrFormat)
@@ -248,7 +252,8 @@ func (d *Service) offerStored(id locking.NodeID, content []byte) error {
 	return nil
 }
 
-// repeatOffer sends the offer again to a recipient that has not taken the vote, in case it has lost its copy.
+// repeatOffer sends the table again to the node that was given this node's vote and has not taken it yet, in case that
+// node has lost its copy.
 func (d *Service) repeatOffer() {
 	own := d.quorum.TableState()
 	recipient := d.linkTo(nodeOf(own.Recipient))

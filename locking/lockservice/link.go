@@ -35,14 +35,15 @@ type Opener func(ctx context.Context, kind Kind) (io.ReadWriteCloser, error)
 type link struct {
 	id        locking.NodeID
 	open      Opener
-	out       chan []byte // frames
+	out       chan []byte // encoded frames that wait to be sent
 	announced memberState // the state that the member last announced; guarded by the lock service's mutex
-	epoch     uint64      // this node's session epoch as last sent; guarded by the lock service's mutex
+	epoch     uint64      // this node's lock session as last announced; guarded by the lock service's mutex
 
 	// These are also guarded by the lock service's mutex.
 	copied quorum.Copy  // the latest copy of the table that was sent, without its state
-	stored quorum.LogID // the latest offer of the vote that the member has stored
-	// The member has last said that this node, if restored, need not wait for these nodes (frameVouch).
+	stored quorum.LogID // the last copy that came with this node's vote and that the member has stored
+	// vouches has the nodes that, as the member last said, this node need not wait for when it recovers the table after
+	// a restore from a backup (frameVouch).
 	vouches   []locking.NodeID
 	nextOffer time.Duration // the earliest time at which passVote may offer it the vote again
 }
@@ -81,9 +82,9 @@ const (
 	frameSubscribe byte = 13 // subscribes to events: number (8 bytes), where to start (1 byte), a log position
 	frameNews      byte = 14 // number (8 bytes), a report
 
-	frameCopy   byte = 15 // a copy of the table: an extract, or an offer of the vote
-	frameStored byte = 16 // the ID of an offer that is now on disk
-	frameVouch  byte = 17 // nodes (16 bytes each) that a restored node need not wait for
+	frameCopy   byte = 15 // a copy of the table: its long-lived locks, or all of it to hand over the vote
+	frameStored byte = 16 // confirms that the copy for a hand-over of the vote is on disk: its ID
+	frameVouch  byte = 17 // nodes (16 bytes each) that a node restored from a backup need not wait for
 
 	frameOwner byte = 18 // the node's session epoch (8 bytes), the identity of the process that owns it
 
@@ -304,8 +305,8 @@ func (d *Service) handleMessage(id locking.NodeID, content []byte) error {
 
 // toServer passes another node's message to this node's server. The caller holds the mutex.
 //
-// Before the first such message, the table is durably marked as shared. A table without that mark gives way to any
-// shared one when they meet, which would drop the other node's locks.
+// Before the first such message, the table is durably marked as shared. A table without that mark is discarded as soon
+// as its node learns of a shared one, which would drop the other node's locks.
 func (d *Service) toServer(now time.Duration, id locking.NodeID, m locking.Message) {
 	if d.shared {
 		d.server.Receive(now, id, m)
@@ -323,10 +324,12 @@ type request struct {
 	message locking.Message
 }
 
-// maxDeferred is how many requests can wait while the table is being marked as shared.
+// maxDeferred is how many requests of other nodes can wait while the leader records on disk that its table is shared
+// with them.
 const maxDeferred = 64
 
-// share marks the table as shared in the background, then handles the deferred requests. The caller holds the mutex.
+// share records in the background that other nodes use the table, and then handles the requests that have waited for
+// that. The caller holds the mutex.
 func (d *Service) share() {
 	if d.sharing || d.closed {
 		return
@@ -353,7 +356,7 @@ func (d *Service) share() {
 
 // leader returns the link to the leader of this node's table, or nil if none is known. The caller holds the mutex.
 func (d *Service) leader() *link {
-	// Raft's view is more current than the announcements, unless the leader has removed this node.
+	// What Raft knows is more current than the members' announcements, unless the leader has removed this node.
 	if d.status.Role == quorum.Voter && !d.isLeftOut(d.status) {
 		return d.links[nodeOf(d.status.Leader)]
 	}

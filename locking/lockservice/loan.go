@@ -5,7 +5,8 @@ import "resonate/locking"
 // This file gives the engine access to loans, in which a node lends part of a delegation to a nearby node.
 // locking/loan.go has the rules.
 
-// Lend lends scopes of this node's delegations to a nearby node. It returns nil if they are not available here.
+// Lend lends scopes of this node's delegations to a nearby node. It returns nil if this node does not lend, lacks a
+// delegation of them, or needs them itself.
 func (d *Service) Lend(scopes []locking.Scope) *locking.Loan {
 	now := d.now()
 	d.mu.Lock()
@@ -33,8 +34,8 @@ func (d *Service) EndLoan(l *locking.Loan) {
 	d.wake()
 }
 
-// Borrow must be called before asking a nearby node for a loan. The returned function reports whether the loan is still
-// valid.
+// Borrow must be called before asking a nearby node to lend paths of its delegations. The returned function reports
+// whether the loan is still valid.
 func (d *Service) Borrow() (valid func() bool) {
 	until, lead := d.now()+locking.LoanLength, wallLead()
 	return func() bool { return d.now() < until && wallLead()-lead < minSuspend }

@@ -50,7 +50,7 @@ type Config struct {
 	Session time.Duration // how long the node may be silent before it loses its locks; 0 means 30 s
 	Mobile  bool          // the node is often offline, like a laptop, so others should vote
 	Witness bool          // the node only votes, and has no folder
-	Lends   bool          // the node has a site, and may lend its delegations to nodes there
+	Lends   bool          // the node is at a named site, and may lend its delegations to nodes there
 	// Leave returns the versions that the next holder needs for scopes that are being released. If Leave is nil, no
 	// versions are recorded. It is called without any lock, and must return quickly.
 	Leave func(scopes []locking.Scope) []locking.LastVersion
@@ -95,7 +95,8 @@ type Service struct {
 	wakeup   chan struct{} // wakes the loop
 	quick    quickClock
 	meetings chan tableAnnouncement
-	// cannotFollow is set when joining a member's table failed, until the next review. Only manageTables uses it.
+	// cannotFollow is set when joining a member's table has failed, and prevents further attempts until the next
+	// periodic review. Only manageTables uses it.
 	cannotFollow   bool
 	recovery       recovery
 	toVerify       chan []pendingReply
@@ -105,12 +106,12 @@ type Service struct {
 	mu                sync.Mutex // guards all below; never call quorum under it, because quorum calls machine
 	table             *locking.Table
 	holder            *locking.Holder
-	lastWallLead      time.Duration   // wallLead at the last noticeSuspend
+	lastWallLead      time.Duration   // the wall clock's lead at the last check for a suspend
 	server            *locking.Server // nil unless this node is the leader
 	term              uint64          // the term in which it leads
-	shared            bool            // the table is marked as shared, so other nodes may get grants
+	shared            bool            // the table is saved as used by other nodes, so they may get grants
 	sharing           bool
-	deferred          []request // messages deferred until the shared mark is stored
+	deferred          []request // other nodes' requests that wait until shared is set
 	links             map[locking.NodeID]*link
 	earlyStates       map[locking.NodeID]memberState // states that members announced before their link existed
 	returnRoutes      map[locking.NodeID]*link       // where the relayed messages of each node have come from
@@ -120,8 +121,8 @@ type Service struct {
 	own               quorum.TableState // read with status; cached because quorum's mutex may be held during a shutdown
 	queries           map[uint64]chan answer
 	freeWaiters       map[locking.RequestID][]chan locking.Reason // callers of Free; capacity 1, sent to once
-	handBackConfirmed map[locking.RequestID]time.Time             // for HandBack: when the holder last confirmed
-	handingBack       map[locking.RequestID]bool                  // locks that this node is releasing for others
+	handBackConfirmed map[locking.RequestID]time.Time             // when each holder last confirmed a remote unlock
+	handingBack       map[locking.RequestID]bool                  // locks being released at another node's request
 	lastQuery         uint64
 	unverified        []pendingReply                    // messages that wait for a leadership check
 	removed           map[locking.NodeID]bool           // removed members
@@ -136,7 +137,7 @@ type Service struct {
 	lastIndex         uint64 // the highest index of this table's log in an answer from another leader
 	copies            copies
 	retirements       retirements
-	reannounce        int // number of further reviews that resend this node's state to all members
+	reannounce        int // how many more periodic reviews resend this node's state to all members
 	eventLog          locking.EventLog
 	subscription      subscription
 	subscribers       map[locking.NodeID]*subscriber // on the leader: the subscribers to lock events
@@ -197,7 +198,7 @@ func newRequest() (id locking.RequestID) {
 func (d *Service) Run(ctx context.Context) error {
 	defer d.end()
 	defer context.AfterFunc(ctx, d.end)()
-	if d.c.Lends { // the loans of the previous run have to expire: the new session releases what the old one held
+	if d.c.Lends { // what the last run has lent must expire first: the new session releases the old one's locks
 		timers.Sleep(d.ctx, locking.LoanLength)
 	}
 	d.wg.Go(d.manageTables)
@@ -318,8 +319,8 @@ func (d *Service) toLeader(now time.Duration, messages []locking.Message) bool {
 	return false
 }
 
-// post sends the server's messages, and reports whether any was for this node. Messages with Verify wait for a
-// leadership check.
+// post sends the server's messages, and reports whether any was for this node. Messages with Verify wait until a
+// majority confirms that this node still leads.
 func (d *Service) post(now time.Duration, messages []locking.Envelope) (own bool) {
 	for _, l := range messages {
 		d.checkOwner(now, l)
@@ -481,14 +482,15 @@ type LockEvent struct {
 // A NoteKind says what a LockEvent reports.
 type NoteKind uint8
 
-// The kinds of notes.
+// The kinds of LockEvent.
 const (
 	NoteGranted  NoteKind = iota
 	NoteRecalled          // another node asked for part of a delegation, or this node had too many
 	NoteEnded
 )
 
-// note passes n to Config.Note, if that is set. It omits internal claims: see locking.Holding.ForUse.
+// note passes the event n to Config.Note, if that is set, for the audit log. It omits the claims that the node makes
+// for its own purposes: see locking.Holding.ForUse.
 func (d *Service) note(n LockEvent) {
 	if d.c.Note != nil && !n.ForUse() {
 		d.c.Note(n)

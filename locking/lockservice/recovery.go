@@ -21,13 +21,14 @@ import (
 //
 // quorum/restored.go says how a restore is detected.
 
-// A recovery is the progress of a restored node. Only manageTables uses it.
+// A recovery is the progress of a node that was restored from a backup towards granting locks again. Only manageTables
+// uses it.
 type recovery struct {
-	waiting bool          // step 1 is satisfied
-	since   time.Duration // since when
+	waiting bool          // all members have confirmed that they do not vote
+	since   time.Duration // when waiting was set
 }
 
-// advanceRecovery takes the next recovery step, if this node was restored.
+// advanceRecovery takes the next step towards a usable lock table, if this node was restored from a backup.
 func (d *Service) advanceRecovery() {
 	own, now := d.quorum.TableState(), d.now()
 	d.mu.Lock()
@@ -59,9 +60,10 @@ func (d *Service) advanceRecovery() {
 	}
 }
 
-// recoverAfter recovers the table from the latest copy, if waited is at least the longest lease.
+// recoverAfter starts a new table with the long-lived locks of the latest copy of the old one. It does nothing until
+// waited is so long that all other locks of the old table have expired.
 func (d *Service) recoverAfter(own quorum.TableState, waited time.Duration) error {
-	// An empty table has the lowest possible bound. Checking it first saves decoding the copy at each review.
+	// No table has a shorter LongestLease than an empty one. Checking that first saves decoding the copy each time.
 	table := locking.NewTable(nil)
 	if waited < table.LongestLease() {
 		return nil
@@ -87,7 +89,8 @@ func (d *Service) recoverAfter(own quorum.TableState, waited time.Duration) erro
 	return err
 }
 
-// awaited returns the members that have not yet confirmed that the restored node, in state own, may recover the table.
+// awaited returns the members that have not yet confirmed that this node, which was restored from a backup and is in
+// state own, may start the table again as its only voter.
 func (d *Service) awaited(own quorum.TableState) []locking.NodeID {
 	var members []locking.NodeID
 	if d.c.Members != nil {
@@ -109,7 +112,8 @@ func (d *Service) awaited(own quorum.TableState) []locking.NodeID {
 	return slices.DeleteFunc(members, func(id locking.NodeID) bool { return confirmed[id] || d.removed[id] })
 }
 
-// allowsRecovery reports whether the member has announced a state for which a restored node need not wait.
+// allowsRecovery reports whether the member's announced state lets a node that was restored from a backup recover the
+// table. Above all, the member must neither vote nor know a leader: see quorum.Awaits.
 func (l *link) allowsRecovery(restored quorum.TableState) bool {
 	return l.announced.Node != "" && !quorum.Awaits(restored, l.announced.TableState)
 }
@@ -118,7 +122,8 @@ func (l *link) allowsRecovery(restored quorum.TableState) bool {
 // other members it need not wait for.
 const maxVouches = 1024
 
-// helpRestored sends each restored node this node's copy of the table, and the other peers that it need not wait for.
+// helpRestored sends each peer that was restored from a backup what it needs to recover the table: this node's copy of
+// it, and the list of other peers that it need not wait for.
 func (d *Service) helpRestored() {
 	kept := d.quorum.Kept()
 	kept.Offer = quorum.LogID{}
@@ -141,7 +146,8 @@ func (d *Service) helpRestored() {
 	}
 }
 
-// handleVouch records the nodes for which a member vouches that this restored node need not wait for them.
+// handleVouch records the nodes that, as a member reports, do not vote. If this node was restored from a backup, it
+// need not hear from them itself before it recovers the table.
 func (d *Service) handleVouch(by locking.NodeID, content []byte) error {
 	if len(content)%len(by) != 0 || len(content) > maxVouches*len(by) {
 		return fmt.Errorf("list of nodes of %d bytes: %w", len(content), locking.ErrFormat)

@@ -22,7 +22,7 @@ import (
 // accepts a longer route only after the next review (tables.go).
 
 const (
-	maxRelayed     = 1024 // nodes whose return route is remembered
+	maxRelayed     = 1024 // nodes for which a relay remembers the link that leads back to them
 	maxRelayedAsks = 16   // concurrent queries relayed to the leader
 	maxHops        = 255
 )
@@ -30,7 +30,7 @@ const (
 // A leaderRoute is this node's distance from the leader. The lock service's mutex guards it.
 type leaderRoute struct {
 	hops  uint8 // as announced; 0 if this node leads or has no route
-	limit uint8 // the least hops since the last review; 0: it has had no route
+	limit uint8 // hops may not exceed this until the next periodic review; 0 for no limit
 }
 
 // update sets the hops from the link to the leader or to a relay, either of which may be nil. It reports whether the

@@ -18,8 +18,8 @@ import (
 // are not connected, other members relay the frames (relay.go).
 
 const (
-	backTimeout = 3 * time.Second       // how long to wait without a confirmation
-	passTimeout = time.Second           // the same until the first relayed one: the holder may be offline
+	backTimeout = 3 * time.Second       // how long to wait for the holder to confirm that it is releasing
+	passTimeout = time.Second           // the wait for the first relayed confirmation: the holder may be offline
 	backStep    = 10 * time.Millisecond // first interval between requests; it doubles each time
 	maxBackStep = 500 * time.Millisecond
 )

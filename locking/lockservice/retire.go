@@ -23,10 +23,12 @@ import (
 // If voters were removed without these steps, the others may never form a majority again. needsTakeOver detects that.
 
 const (
-	retireStep = 200 * time.Millisecond // interval between requests
-	// maxRetiring limits the wait for the confirmation. It allows for an election and for voters that are asleep.
+	retireStep = 200 * time.Millisecond // interval between the requests to move a member's vote
+	// maxRetiring limits the wait for the leader to confirm that a member can be removed. It allows for an election and
+	// for voters that are asleep.
 	maxRetiring = 15 * time.Second
-	// retiredFor is how long a request keeps a node from voting. By then it is removed, or the requester has given up.
+	// retiredFor is how long the notice of a node's coming removal keeps it from being chosen as a voter. By then the
+	// node is removed, or the requester has given up.
 	retiredFor     = 10 * time.Second
 	maxRetirements = 1024
 )
@@ -74,7 +76,8 @@ func (d *Service) Retire(ctx context.Context, id locking.NodeID) error {
 	return context.Cause(ctx)
 }
 
-// expectsLeader reports whether this node reaches a leader, or should after an election or a hand-over.
+// expectsLeader reports whether this node reaches a leader, or should after an election or a hand-over of the only
+// vote.
 func (d *Service) expectsLeader() bool {
 	s := d.Status()
 	reached, all := d.Voters()
@@ -87,8 +90,8 @@ func (d *Service) expectsLeader() bool {
 	return led || 2*len(reached) > all || sealed || gave || d.receivesVote()
 }
 
-// receivesVote reports whether a peer has given its vote to this node or another peer, which has yet to take it.
-// The caller holds the mutex.
+// receivesVote reports whether a peer that was the only voter has handed its vote to this node or another peer, which
+// has yet to start the log. The caller holds the mutex.
 func (d *Service) receivesVote() bool {
 	for _, l := range d.links {
 		recipient := nodeOf(l.announced.Recipient)
@@ -99,7 +102,8 @@ func (d *Service) receivesVote() bool {
 	return false
 }
 
-// requestRetirement sends one request to all peers, and to this node.
+// requestRetirement tells all peers, and this node, once that the member id is about to be removed and must lose its
+// vote.
 func (d *Service) requestRetirement(id locking.NodeID) {
 	now := d.now()
 	d.mu.Lock()
@@ -110,8 +114,8 @@ func (d *Service) requestRetirement(id locking.NodeID) {
 	}
 }
 
-// handleRetire records a request to retire a node, and forwards it towards the leader, to which the requester may have
-// no link.
+// handleRetire records a request to take the vote from a node that is about to be removed, and forwards it towards the
+// leader, to which the requester may have no link.
 func (d *Service) handleRetire(from locking.NodeID, content []byte) error {
 	if len(content) != 2*len(from) {
 		return fmt.Errorf("request to retire a node of %d bytes: %w", len(content), locking.ErrFormat)
@@ -127,7 +131,8 @@ func (d *Service) handleRetire(from locking.NodeID, content []byte) error {
 	return nil
 }
 
-// noteRetirement records a request. The caller holds the mutex.
+// noteRetirement records that a node is about to be removed, and starts a new choice of the voters without it. The
+// caller holds the mutex.
 func (d *Service) noteRetirement(now time.Duration, r retireRequest) {
 	all := &d.retirements
 	maps.DeleteFunc(all.until, func(_ locking.NodeID, until time.Duration) bool { return now >= until })
@@ -141,7 +146,8 @@ func (d *Service) noteRetirement(now time.Duration, r retireRequest) {
 	trySend(all.due, struct{}{})
 }
 
-// confirmRetirements answers the requests for nodes that have no vote, or whose vote nobody could take.
+// confirmRetirements tells the nodes that wait to remove a member that they may go ahead, once that member has no vote,
+// or no other node could take its vote.
 func (d *Service) confirmRetirements() {
 	s, now := d.quorum.Status(), d.now()
 	d.mu.Lock()
@@ -163,7 +169,8 @@ func (d *Service) confirmRetirements() {
 	}
 }
 
-// handleRetired records the leader's confirmation of a request that this node has made.
+// handleRetired records the leader's confirmation that the locks no longer depend on a member that this node wants to
+// remove.
 func (d *Service) handleRetired(_ locking.NodeID, content []byte) error {
 	if len(content) != len(locking.NodeID{}) {
 		return fmt.Errorf("ID of a retired node of %d bytes: %w", len(content), locking.ErrFormat)
@@ -235,9 +242,9 @@ func (d *Service) membersIfAnyWasRemoved() []locking.NodeID {
 	return d.c.Members()
 }
 
-// needsTakeOver reports whether the remaining members can never form a majority of the voters. A take-over while a
-// majority still exists would grant locks twice, so every member that is not connected counts as a possible voter. The
-// caller holds the mutex.
+// needsTakeOver reports whether the remaining members can never form a majority of the voters. Forcing one node to be
+// the only voter (TakeOver) while a majority still exists would grant locks twice, so every member that is not
+// connected counts as a possible voter. The caller holds the mutex.
 func (d *Service) needsTakeOver(s Status, members []locking.NodeID) bool {
 	members = slices.DeleteFunc(members, func(id locking.NodeID) bool { return d.removed[id] })
 	switch {
@@ -265,7 +272,8 @@ func (d *Service) needsTakeOver(s Status, members []locking.NodeID) bool {
 	return 2*possible <= voters
 }
 
-// leftWithVote reports whether this node has left with a vote that the others need. The caller holds the mutex.
+// leftWithVote reports whether this node has left the cluster while it was a voter, and the remaining voters are no
+// majority. The caller holds the mutex.
 func (d *Service) leftWithVote(s Status) bool {
 	self := nameOf(d.c.Node)
 	staying := slices.DeleteFunc(slices.Clone(s.Voters), func(v quorum.NodeID) bool { return d.removed[nodeOf(v)] })

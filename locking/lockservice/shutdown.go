@@ -12,7 +12,7 @@ import (
 
 const (
 	releaseAllTimeout = time.Second            // limit for ReleaseAll, which delays shutdown
-	useEndTimeout     = 500 * time.Millisecond // the part of that limit for waiting for uses to end
+	useEndTimeout     = 500 * time.Millisecond // the part of releaseAllTimeout for waiting for uses to end
 )
 
 // ReleaseAll closes this node's session before shutdown. That releases its claims at once, with their versions, instead

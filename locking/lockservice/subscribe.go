@@ -22,22 +22,22 @@ import (
 // EventBatch is a batch of lock events from all nodes.
 type EventBatch struct {
 	locking.Report
-	Last time.Time // after a gap: the time up to which events were complete
+	Last time.Time // if events were missed (Gap): the time up to which all were received
 }
 
 // A subscription is the state of the lock events that this node receives while it has listeners. The lock service's
 // mutex guards it.
 type subscription struct {
 	listeners      int
-	ready          chan struct{}       // closed when begun is set
-	begun          bool                // at is known
-	late           bool                // Listen returned before begun was set
+	ready          chan struct{}       // closed once the leader has named the starting position
+	begun          bool                // the leader has named the starting position, so at is valid
+	late           bool                // Listen timed out before the leader named the starting position
 	table          quorum.TableID      // the table that at refers to
 	at             locking.LogPosition // all events up to here were received
 	last           time.Time           // when at was last confirmed
-	number         uint64              // of the last request
-	link           *link               // where that request was sent
-	requestedTable quorum.TableID      // the table that it was about
+	number         uint64              // of the last subscription request to the leader
+	link           *link               // where the last request was sent
+	requestedTable quorum.TableID      // the table that the last request was about
 	nextRequest    time.Duration       // when the next request is due
 	pause          time.Duration       // the retry interval while there is no answer
 	pending        []EventBatch        // events not yet passed to Config.OnEvents
@@ -46,7 +46,7 @@ type subscription struct {
 // A subscriber is the leader's record of a node that wants lock events.
 type subscriber struct {
 	number uint64
-	start  byte                // where the next report starts: subscribeAfter, or its like
+	start  byte                // where the next report starts: one of the subscribe constants
 	at     locking.LogPosition // all events up to here were sent
 	due    bool                // send a report even if there are no events
 	by     locking.NodeID
@@ -181,7 +181,8 @@ func (h *subscription) addReport(table quorum.TableID, r locking.Report) bool {
 	return true
 }
 
-// report builds a report from this node's table. The caller holds the mutex.
+// report returns the lock events of this node's table for a subscriber. how says where they start: after at, from now
+// on, or with the list of held locks. The caller holds the mutex.
 func (d *Service) report(how byte, at locking.LogPosition, now time.Duration) locking.Report {
 	switch how {
 	case subscribeBegin:
@@ -242,7 +243,7 @@ func (d *Service) handleSubscribe(id, by locking.NodeID, content []byte) error {
 	return nil
 }
 
-// handleNews handles a report from the leader, which came directly or was relayed.
+// handleNews handles a batch of lock events from the leader, which came directly or was relayed.
 func (d *Service) handleNews(by locking.NodeID, content []byte) error {
 	number, rest, err := splitNumber(content)
 	if err != nil {

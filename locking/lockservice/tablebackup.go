@@ -13,26 +13,28 @@ import (
 // them if it is restored from a backup: see recovery.go.
 
 const (
-	// extractByteTime paces extracts: after each, the next waits this long for each of its bytes.
+	// extractByteTime limits how often the leader sends its backup of the long-lived locks: after each, the next waits
+	// this long for each of its bytes.
 	extractByteTime = time.Microsecond
-	// storePause is the minimum time between two writes of extracts.
+	// storePause is the minimum time between two writes of the backup of the long-lived locks to disk.
 	storePause = 250 * time.Millisecond
 )
 
-// copies is the state of the extracts that a node sends and receives. The lock service's mutex guards it.
+// copies is the state of the extracts, the backups of the long-lived locks, that a node sends and receives. The lock
+// service's mutex guards it.
 type copies struct {
-	sent         quorum.Copy   // the latest extract of this node's table
-	outdated     bool          // the table has changed since
-	locksChanged bool          // its locks have changed; a change of only its sessions matters just for a sole voter
-	next         time.Duration // when the next extract may be made
+	sent         quorum.Copy   // the latest backup that this node has made as the leader
+	outdated     bool          // the table has changed since sent was made
+	locksChanged bool          // long-lived locks have changed; a change of sessions matters only to a sole voter
+	next         time.Duration // when the next backup may be made
 
-	received quorum.Copy   // the latest extract received
+	received quorum.Copy   // the latest backup received from a leader
 	arrived  chan struct{} // signals that received needs to be stored
 }
 
-// sendExtracts sends the extract to the nodes that lack it, and returns the time until the next call. The loop calls it
-// before it sends the server's answers, so that the extract with a new lock normally arrives before the grant. The
-// caller holds the mutex.
+// sendExtracts sends the extract, the leader's backup of the long-lived locks, to the nodes that lack it, and returns
+// the time until the next call. The loop calls it before it sends the server's answers, so that the extract with a new
+// lock normally arrives before the grant. The caller holds the mutex.
 func (d *Service) sendExtracts(now time.Duration) (next time.Duration) {
 	if d.server == nil {
 		return maxIdle
@@ -57,7 +59,8 @@ func (d *Service) sendExtracts(now time.Duration) (next time.Duration) {
 	return maxIdle
 }
 
-// sendCopy sends a copy, unless the same or a later one was sent. The caller holds the lock service's mutex.
+// sendCopy sends the member a copy of the lock table, unless the same or a later one was sent. The caller holds the
+// lock service's mutex.
 func (l *link) sendCopy(c quorum.Copy) {
 	if len(c.State) > 0 && c.After(l.copied) && l.send(frameCopy, c.Encode()) {
 		c.State = nil
@@ -65,7 +68,8 @@ func (l *link) sendCopy(c quorum.Copy) {
 	}
 }
 
-// handleCopy handles an extract, or an offer of the vote.
+// handleCopy handles a copy of the table from a member. It is either a backup of the long-lived locks, or the whole
+// table from the only voter, which offers this node its vote.
 func (d *Service) handleCopy(id locking.NodeID, content []byte) error {
 	c, err := quorum.DecodeCopy(content)
 	if err == nil {
@@ -84,7 +88,8 @@ func (d *Service) handleCopy(id locking.NodeID, content []byte) error {
 	return nil
 }
 
-// receive passes an extract to storeExtracts, unless the same or a later one has been received.
+// receive schedules a backup of the long-lived locks to be written to disk, unless the same or a later one has been
+// received.
 func (c *copies) receive(extract quorum.Copy) {
 	if extract.After(c.received) {
 		c.received = extract
@@ -115,8 +120,8 @@ func (d *Service) LastKnown() []locking.Claim {
 	return known
 }
 
-// storeExtracts stores received extracts until the lock service stops. Of several in quick succession, it stores the
-// last.
+// storeExtracts writes the received backups of the long-lived locks to disk until the lock service stops. Of several in
+// quick succession, it stores the last.
 func (d *Service) storeExtracts() {
 	for d.ctx.Err() == nil {
 		select {
@@ -129,7 +134,7 @@ func (d *Service) storeExtracts() {
 	d.storeExtract()
 }
 
-// storeExtract stores the latest extract, unless that is done already.
+// storeExtract writes the latest backup of the long-lived locks to disk, unless that is done already.
 func (d *Service) storeExtract() {
 	d.mu.Lock()
 	c := d.copies.received

@@ -97,7 +97,7 @@ func (d *Service) ownState() memberState {
 		s.Index, s.HasLeader = l.announced.Index, true
 	}
 	if !s.Voter && d.status.Table == s.Table {
-		s.HighestIndex = d.lastIndex // a sole voter with a shorter log must have been restored
+		s.HighestIndex = d.lastIndex // lets a sole voter with a shorter log notice that it is an old copy
 	}
 	return s
 }
@@ -163,13 +163,13 @@ const (
 	reviewInterval = 2 * time.Second
 	// restInterval replaces reviewInterval while no change is expected. It is also the idle interval of the loop.
 	restInterval = 4 * time.Second
-	// reannouncements is the number of reviews after a change that resend this node's state, because an announcement
-	// may have been lost or have arrived too early.
+	// reannouncements is the number of periodic reviews after a change that resend this node's state, because an
+	// announcement may have been lost or have arrived too early.
 	reannouncements = 3
 )
 
-// manageTables handles meetings and periodic reviews. They run one at a time, because each may change this node's
-// table.
+// manageTables handles the members' announcements of their tables, and runs the periodic review of the table and its
+// voters. They run one at a time, because each may change this node's table.
 func (d *Service) manageTables() {
 	timer := time.NewTimer(reviewInterval)
 	defer timer.Stop()
@@ -191,7 +191,7 @@ func (d *Service) manageTables() {
 	}
 }
 
-// untilReview returns the time until the next review.
+// untilReview returns the time until the next periodic review of the table and its voters.
 func (d *Service) untilReview() time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -201,7 +201,8 @@ func (d *Service) untilReview() time.Duration {
 	return timers.UntilTick(restInterval)
 }
 
-// handleMeeting acts on one member's announcement.
+// handleMeeting compares a member's announced table with this node's, and does what quorum.Reconcile decides, such as
+// keeping this node's table or switching to the member's.
 func (d *Service) handleMeeting(m tableAnnouncement) {
 	mine := d.ownState()
 	v := quorum.Reconcile(mine.TableState, m.theirs.TableState)
@@ -232,8 +233,8 @@ func (d *Service) handleMeeting(m tableAnnouncement) {
 	}
 }
 
-// changeLog carries out a verdict that replaces this node's log: it follows a member's table, takes a vote that the
-// member has handed over, or discards this node's outdated log.
+// changeLog carries out a decision of quorum.Reconcile that replaces this node's log: it follows a member's table,
+// takes a vote that the member has handed over, or discards this node's outdated log.
 func (d *Service) changeLog(v quorum.Verdict, theirs quorum.TableState) error {
 	switch v.Do {
 	case quorum.Take:
@@ -245,10 +246,10 @@ func (d *Service) changeLog(v quorum.Verdict, theirs quorum.TableState) error {
 	if err := d.quorum.Follow(theirs.Table, theirs.Generation); !errors.Is(err, quorum.ErrRaise) {
 		return err
 	}
-	return nil // its leader raises it once it learns of this node's table (see review), and announces that
+	return nil // the other table's leader raises its generation once it learns of this table, and announces that
 }
 
-// raise raises the table's generation, unless generation is 0.
+// raise raises the table's generation, so that its new tokens rank above those of other tables, unless generation is 0.
 func (d *Service) raise(generation uint64) error {
 	if generation == 0 {
 		return nil
@@ -258,8 +259,8 @@ func (d *Service) raise(generation uint64) error {
 	return d.quorum.Raise(ctx, generation)
 }
 
-// review retries meetings that have not merged two tables, and creates a table if there is none. It also reviews the
-// voters.
+// review is the periodic check of the lock table. It tries again to agree on one table with the members that have
+// another, repeats what may have been lost, creates a table if there is none, and adjusts the voters.
 func (d *Service) review(away absences) {
 	d.cannotFollow = false
 	d.mu.Lock()
@@ -298,8 +299,8 @@ func (d *Service) peersInOtherTables() (others []tableAnnouncement) {
 	return others
 }
 
-// peersWithLaterTurn returns the members that know of a later hand-over of the vote than this node. The caller holds
-// the mutex.
+// peersWithLaterTurn returns the members that know of a later hand-over of the table's only vote than this node. The
+// caller holds the mutex.
 func (d *Service) peersWithLaterTurn() (others []tableAnnouncement) {
 	for id, l := range d.links {
 		if l.announced.Table == d.own.Table && l.announced.Turn > d.own.Turn {
@@ -384,7 +385,7 @@ type Status struct {
 	quorum.Status
 	Leads      locking.NodeID   // the leader; zero if it is not reachable from here
 	Through    locking.NodeID   // the member that relays to the leader; zero if none is needed or available
-	Awaited    []locking.NodeID // the members that a restored node has yet to hear from
+	Awaited    []locking.NodeID // after a restore from a backup: the members yet to be heard from
 	Guaranteed bool             // this node's lease is valid
 	// NeedsTakeOver means that too many voters were removed from the members for the others to form a majority.
 	NeedsTakeOver bool

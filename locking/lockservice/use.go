@@ -50,7 +50,8 @@ func (d *Service) NarrowUse(scopes, parts []locking.Scope) {
 	d.wake()
 }
 
-// Check reports whether token, under which a use of s began, still covers s.
+// Check reports whether this node still has a valid lock on s that continues token, the token under which a use of s
+// began.
 func (d *Service) Check(s locking.Scope, token locking.Token) bool {
 	now := d.useTime()
 	d.mu.Lock()
@@ -90,8 +91,9 @@ func (d *Service) Ask(scopes []locking.Scope, wait time.Duration, onAnswer func(
 	})
 }
 
-// AskFor is like Ask, for a request that locking.Upgrade, locking.SharedByProgram or locking.Regain has built. The
-// grant of a shared lock begins no use, and is released by EndShared.
+// AskFor requests a lock for a program in a mount, and calls onAnswer with each update, as Ask does. c comes from
+// locking.Upgrade, locking.SharedByProgram or locking.Regain. The grant of a shared lock begins no use, and is released
+// by EndShared.
 func (d *Service) AskFor(c *locking.Acquire, onAnswer func(RequestUpdate)) (locking.RequestID, error) {
 	return d.request(onAnswer, func(now time.Duration) (locking.RequestID, error) { return d.holder.Lock(now, c) })
 }
@@ -108,15 +110,15 @@ func (d *Service) Discard(id locking.RequestID) {
 	d.wake()
 }
 
-// Unbroken reports whether no other node has held a lock since it expired under the given token. g is the grant for the
-// request of locking.Regain.
+// Unbroken reports whether no other node has held a program's lock between its expiry and g, the grant that has taken
+// it again (locking.Regain). expired is the token under which the program held it.
 func (d *Service) Unbroken(expired locking.Token, g *locking.Grant) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.holder.IsContinuous(expired, g)
 }
 
-// Declare gives the use of s a dedicated claim, which shows all nodes that a program has locked s. The claim ends with
+// Declare gives the use of s a claim of its own, which shows all nodes that a program has locked s. The claim ends with
 // the use.
 func (d *Service) Declare(s locking.Scope, owner string) {
 	now := d.now()
@@ -188,7 +190,7 @@ type Ended struct {
 	By    string        // for a forced release: who did it, and why
 }
 
-// end delivers an outcome, once.
+// end passes the final outcome of the request to the caller that waits for it.
 func (w *waiter) end(o RequestUpdate) {
 	if w.notify != nil {
 		w.notify(o)
@@ -313,7 +315,7 @@ func (d *Service) begin(c *locking.Acquire, named bool) (locking.RequestID, *wai
 func (d *Service) giveUp(id locking.RequestID, named bool) {
 	now := d.now()
 	d.mu.Lock()
-	// If a named lock is held, an earlier request may be waiting for its end.
+	// If the caller chose the request ID and the lock is held, an earlier request may be waiting for its end.
 	if _, held := d.holder.Holding(id); !named || !held {
 		delete(d.waiters, id)
 	}
@@ -332,7 +334,7 @@ func (d *Service) cancelRequest(now time.Duration, id locking.RequestID, named b
 	}
 }
 
-// Unlock releases a lock of this node, or a free lock made through any node.
+// Unlock releases a lock of this node, or a lock that is bound to no session and was made through any node.
 func (d *Service) Unlock(id locking.RequestID, scopes []locking.Scope) error {
 	d.mu.Lock()
 	seen := d.holder.HighestIndex()
@@ -351,9 +353,9 @@ func (d *Service) Unlock(id locking.RequestID, scopes []locking.Scope) error {
 	return d.release(id, left, seen, locking.Released)
 }
 
-// Free is like Unlock, but waits until the table has no claim for the request. If the claim had already ended, it
-// returns Freed or Over, and otherwise NoReason. If no answer arrives in time, the error is ErrNoLeader, and the claim
-// is ended once a leader is reachable.
+// Free releases a lock as Unlock does, and waits until the table has no claim for the request. If the claim had already
+// ended, it returns Freed or Over, and otherwise NoReason. If no answer arrives in time, the error is ErrNoLeader, and
+// the claim is ended once a leader is reachable.
 func (d *Service) Free(ctx context.Context, id locking.RequestID, scopes []locking.Scope) (locking.Reason, error) {
 	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()
@@ -375,7 +377,7 @@ func (d *Service) Free(ctx context.Context, id locking.RequestID, scopes []locki
 }
 
 // unknown returns empty versions for scopes that another node held. Only that node knows what it changed, so the next
-// holder has to ask all members.
+// holder has to ask all members for the newest versions.
 func unknown(scopes []locking.Scope) (left []locking.LastVersion) {
 	for _, s := range scopes {
 		if s.Kind != locking.Name {
@@ -403,8 +405,8 @@ func (d *Service) release(id locking.RequestID, left []locking.LastVersion, seen
 	return nil
 }
 
-// Renew restarts the TTL of a lock of this node, or of a free lock. A nonzero ttl replaces the TTL. The error is
-// ErrLost if the lock is no longer held.
+// Renew restarts the TTL of a lock of this node, or of any lock that is bound to no session. A nonzero ttl replaces the
+// TTL. The error is ErrLost if the lock is no longer held.
 func (d *Service) Renew(ctx context.Context, id locking.RequestID, ttl time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()
@@ -446,7 +448,8 @@ func (d *Service) stopWaiting(id locking.RequestID, w *waiter) {
 // ErrLost means that the lock is no longer held.
 var ErrLost = errors.New("the lock is no longer held")
 
-// Force forcibly releases another holder's claim, if it is still held under c.Token. The holder is fenced.
+// Force forcibly releases another holder's claim, if it is still held under c.Token. The holder may not notice at once,
+// but its token ranks below that of the next holder.
 func (d *Service) Force(c locking.Claim, by string) error {
 	now := d.now()
 	d.mu.Lock()

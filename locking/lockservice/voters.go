@@ -40,9 +40,9 @@ const maxVoters = 1 << 10
 // absences is the leader's record of when each unreachable voter went missing.
 type absences map[quorum.NodeID]time.Time
 
-// reviewVoters adds and removes voters until the set is the one that quorum.Voters chooses, and confirms retirements.
-// Only the leader can change the set. Another node checks instead whether it is still a voter, and whether a removal
-// waits for a leader.
+// reviewVoters adds and removes voters until the set is the one that quorum.Voters chooses, and tells those who wait to
+// remove a member when it no longer votes. Only the leader can change the set. Another node checks instead whether it
+// is still a voter, and whether a removal waits for a leader.
 func (d *Service) reviewVoters(away absences) {
 	s := d.quorum.Status()
 	if !s.Leading {
@@ -95,8 +95,8 @@ func markDown(members []quorum.Member, id quorum.NodeID) bool {
 	return at >= 0
 }
 
-// setVoters replaces the voters. One sole voter replaces another by a hand-over, if it can accept that. All other
-// changes go through Raft.
+// setVoters replaces the voters. One sole voter replaces another by a direct hand-over of the table (handover.go),
+// unless the new one is a witness or has not announced its state. All other changes go through Raft.
 func (d *Service) setVoters(now, want []quorum.NodeID) error {
 	if recipient := d.recipientLink(nodeOf(want[0])); len(now) == 1 && len(want) == 1 && recipient != nil {
 		if !d.passVote(recipient) {
@@ -115,7 +115,7 @@ func (d *Service) isLeftOut(s quorum.Status) bool {
 }
 
 // greetNewLeader asks the leader whether this node is still a voter, in the cases where Raft would not find out: the
-// log does not name that leader, or this node is left out.
+// log does not name that leader, or this node has no vote in its log and hears no leader.
 func (d *Service) greetNewLeader(s quorum.Status) {
 	var leader quorum.NodeID
 	leftOut := d.isLeftOut(s)

@@ -95,8 +95,8 @@ func (r resumedFSM) Apply(l *raft.Log) any {
 	return r.fsmAdapter.Apply(l)
 }
 
-// announceVoters appends the configuration to the log if this leader has it only from a snapshot, because up-to-date
-// followers are not sent snapshots. Adding an existing voter has exactly that effect.
+// announceVoters appends Raft's configuration, the list of voters, to the log if this leader has it only from a
+// snapshot, because up-to-date followers are not sent snapshots. Adding an existing voter has exactly that effect.
 func (i *instance) announceVoters() error {
 	if c := i.fsm.committed.Load(); c != nil && slices.Equal(votersOf(*c), i.voters()) {
 		return nil
@@ -122,19 +122,20 @@ func (q *Quorum) forceConfiguration(fsm raft.FSM, c raft.Configuration) error {
 		return err
 	}
 	defer s.close()
-	s.release() // Raft's loop does not run, so no failure has to wait
+	s.release() // Raft's loop does not run, so the store need not block after a failure
 	snaps, err := q.snapshots(dir)
 	if err != nil {
 		return err
 	}
-	t := &transport{log: q.record.log} // for its address
+	t := &transport{log: q.record.log} // Raft needs a transport only to encode addresses
 	if err := raft.RecoverCluster(q.raftConfig(), fsm, strictStore{s}, s, snaps, t, c); err != nil {
 		return fmt.Errorf("write the voters into the lock log: %w", cmp.Or(s.problem(), err))
 	}
 	return s.problem()
 }
 
-// A strictStore fails where an entry cannot be read. A snapshot would otherwise lack that entry.
+// A strictStore returns an error if an entry cannot be read, where a plain store returns a no-op entry. A snapshot
+// would otherwise lack that entry.
 type strictStore struct{ *store }
 
 func (s strictStore) GetLog(index uint64, l *raft.Log) error {

@@ -62,7 +62,7 @@ func (q *Quorum) TakeOver() error {
 	q.mu.Lock()
 	voter := q.record.log != LogID{} && q.record.identity != logIdentity{}
 	if i := q.current.Load(); i != nil && len(i.configuration().Servers) == 0 {
-		voter = false // a leader was about to send it the log, but has not
+		voter = false // a leader was about to send this node the log, but has not
 	}
 	q.mu.Unlock()
 	if !voter {
@@ -79,8 +79,9 @@ func (q *Quorum) TakeOver() error {
 	}, q.forceSoleVoter)
 }
 
-// change stops the running log, calls f to modify the record, saves it, calls then if it is not nil, and starts the log
-// that the record names. If f or the save fails, the previous state continues.
+// change gives this node another role. It stops the running log, calls f to modify the record that stores the role,
+// saves it, calls then if it is not nil, and starts the log that the record names. If f or the save fails, the previous
+// state continues.
 func (q *Quorum) change(f func(*record) error, then func() error) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -138,9 +139,9 @@ func (q *Quorum) share() error {
 	return nil
 }
 
-// Note records the generations that another node knows of. For this node's own table, that is how a client learns the
-// generation and whether the table is shared. For other tables, it lets the leader raise this table above them (see
-// Reconcile), and makes a table founded here later start above them.
+// Note records the table generations that another node has announced. If both nodes have the same table, a client
+// learns in this way its generation, and whether other nodes use it. The generations of other tables let the leader
+// raise this table above them (see Reconcile), and make a table that is founded here later start above them.
 func (q *Quorum) Note(theirs TableState) error {
 	if highest := max(theirs.Generation, theirs.Seen); highest >= maxGeneration {
 		return fmt.Errorf("note generation %d: %w", highest, errFormat)
@@ -161,8 +162,8 @@ func (q *Quorum) Note(theirs TableState) error {
 	return q.share() // otherwise the table's nodes would rank tables differently
 }
 
-// update sets a field of q's record, and saves the record if that is a change. If saving fails, the field keeps its old
-// value. The caller holds the mutex.
+// update sets a field of q's record, the node's stored role and table, and saves the record if that is a change. If
+// saving fails, the field keeps its old value. The caller holds the mutex.
 func update[T comparable](q *Quorum, field *T, to T) error {
 	before := *field
 	if to == before {

@@ -22,8 +22,8 @@ import (
 type Copy struct {
 	Table      TableID
 	Generation uint64
-	Index      uint64 // no entry of the log after this one is in State
-	Offer      LogID  // if the copy comes with the vote: the ID of the log to start from it
+	Index      uint64 // State includes no log entry after this index
+	Offer      LogID  // if the only voter hands over its vote with the copy: the ID of the new log
 	State      []byte // for Machine.Restore
 }
 
@@ -70,7 +70,8 @@ const (
 	copyName  = "copy"
 )
 
-// A copyFile stores the latest copy that this node has. It has its own mutex, so that writing it delays nothing else.
+// A copyFile stores the latest copy of the lock table that this node has. It has its own mutex, so that writing it
+// delays nothing else.
 type copyFile struct {
 	path string
 	mu   longMutex
@@ -123,11 +124,11 @@ func (q *Quorum) Keep(c Copy) error {
 	return q.copies.put(c)
 }
 
-// Kept returns the latest copy of this node's table, or the zero Copy.
+// Kept returns the latest stored copy of this node's table, or the zero Copy.
 func (q *Quorum) Kept() Copy { return q.copies.get(q.Status().Table) }
 
-// seed creates a log that starts from a copy, with this node as its only voter, and puts it in the record. The caller
-// holds the mutex, and saves the record.
+// seed creates a log that starts from a copy, with this node as its only voter, and names that log in the node's
+// record. The caller holds the mutex, and saves the record.
 func (q *Quorum) seed(log LogID, c Copy) error {
 	dir := logDir(q.config.Dir, log)
 	if err := os.RemoveAll(dir); err != nil { // left by an interrupted attempt
@@ -137,7 +138,7 @@ func (q *Quorum) seed(log LogID, c Copy) error {
 	if err != nil {
 		return err
 	}
-	t := &transport{log: log} // for its address
+	t := &transport{log: log} // Raft needs a transport only to encode addresses
 	index := max(c.Index, 1)
 	sink, err := snaps.Create(raft.SnapshotVersionMax, index, 1, q.soleVoter(log), index, t)
 	if err == nil {
@@ -151,7 +152,8 @@ func (q *Quorum) seed(log LogID, c Copy) error {
 	return nil
 }
 
-// salvage saves the state of the log as a copy. Raft must not be running on the log, now or later.
+// salvage saves the lock table from a log that is about to be discarded as a Copy, so that a recovery can use its
+// locks. Raft must not be running on the log, now or later.
 func (q *Quorum) salvage() error {
 	if err := q.forceSoleVoter(); err != nil { // compacts the whole log into one snapshot
 		return err

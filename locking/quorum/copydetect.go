@@ -17,11 +17,12 @@ import (
 // This file detects at startup that the node's state directory is a copy, as after a restore from a backup. restored.go
 // says what follows from that.
 
-// A copyDetector describes the stamp, an empty file whose name, inode and ctime are stored in the record. A copy of a
-// file never has the original's ctime, so a record that was restored from a backup does not match its stamp. Each start
-// and stop creates a new stamp, so that even a tool which restores only the files that differ has to recreate it.
+// A copyDetector detects that the state directory was restored from a backup. It describes the stamp, an empty marker
+// file whose name, inode and ctime are stored in the node's record. A copy of a file never has the original's ctime, so
+// a record that was restored from a backup does not match its stamp. Each start and stop creates a new stamp, so that
+// even a tool which restores only the files that differ has to recreate it.
 type copyDetector struct {
-	id    [idSize]byte // zero if there is no stamp
+	id    [idSize]byte // the random part of the marker file's name; zero if there is no such file
 	inode uint64
 	ctime int64
 }
@@ -45,7 +46,7 @@ func (s copyDetector) stat(dir string) (copyDetector, error) {
 	return copyDetector{s.id, info.Inode, info.CTime}, nil
 }
 
-// copied reports whether dir is a copy of the directory in which s was made.
+// copied reports whether dir is a copy of the directory in which the marker file of s was created.
 func (s copyDetector) copied(dir string) (bool, error) {
 	if s == (copyDetector{}) {
 		return false, nil
@@ -57,7 +58,7 @@ func (s copyDetector) copied(dir string) (bool, error) {
 	return now != s, err
 }
 
-// newStamp creates a stamp in dir, durably.
+// newStamp durably creates an empty marker file in dir, whose inode and ctime later show whether dir has been copied.
 func newStamp(dir string) (copyDetector, error) {
 	s := copyDetector{id: newID()}
 	f, err := os.OpenFile(filepath.Join(dir, s.name()), os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
@@ -70,8 +71,8 @@ func newStamp(dir string) (copyDetector, error) {
 	return s.stat(dir)
 }
 
-// saveWithNewStamp saves the record with a new stamp, or with the old one if none can be created. The caller holds the
-// mutex, or has exclusive access.
+// saveWithNewStamp saves the node's record with a new marker file for detecting copies, or with the old one if none can
+// be created. The caller holds the mutex, or has exclusive access.
 func (q *Quorum) saveWithNewStamp() error {
 	dir := q.config.Dir
 	if s, err := newStamp(dir); err == nil {

@@ -77,8 +77,8 @@ func (t *transport) RequestPreVote(id raft.ServerID, address raft.ServerAddress,
 	return err
 }
 
-// candidateRank returns this node's turn in requesting votes: its position by name among the voters, without the lost
-// leader.
+// candidateRank returns this node's turn in requesting votes: its position by name among the voters, not counting the
+// last leader.
 func (t *transport) candidateRank() int {
 	gone := t.lease.leader()
 	return max(0, slices.Index(without(t.host.voters(), gone), t.node))
@@ -93,10 +93,10 @@ func (t *transport) handlePreVote(c *caller, q *request) (answer, error) {
 	t.adoptTerm(c, q)
 	own, theirs := t.host.position(), mark{logTerm: q.logTerm, index: q.index}
 	own.term = 0
-	if own.behind(theirs) { // this node cannot win against it
+	if own.behind(theirs) { // this node cannot win against a candidate with a longer log
 		t.ballot.giveUp(t.node)
 	}
-	if !theirs.behind(own) && !t.ballot.take(c.id, t.pace.raft/20) { // Raft refuses a shorter log: it needs no ballot
+	if !theirs.behind(own) && !t.ballot.take(c.id, t.pace.raft/20) { // Raft refuses a shorter log anyway
 		return answer{}, nil
 	}
 	a, err := t.preVote(c, q)
@@ -130,9 +130,9 @@ func (t *transport) preVote(c *caller, q *request) (answer, error) {
 	return answer{}, err
 }
 
-// vote passes a vote request to Raft. If the candidate is a new voter (see isNewVoter), the request omits its ID, as
-// requests did in the library's earlier releases. Raft then applies all its rules for votes, but does not check that
-// the candidate is in its configuration.
+// vote passes a vote request to Raft. If the candidate became a voter by an entry that this log lacks, the request
+// omits its ID, as requests did in the library's earlier releases. Raft then applies all its rules for votes, but does
+// not check that the candidate is in its configuration.
 func (t *transport) vote(c *caller, q *request) (answer, error) {
 	header := t.header(c.id, c.log)
 	if t.isNewVoter(c, q) {
@@ -169,7 +169,8 @@ type ballot struct {
 	until time.Time
 }
 
-// take supports a candidate for d. It returns false if another one is being supported.
+// take reserves this node's support in an election for the candidate who, for the time d. It returns false if another
+// one is being supported.
 func (b *ballot) take(who NodeID, d time.Duration) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -183,7 +184,7 @@ func (b *ballot) take(who NodeID, d time.Duration) bool {
 	return true
 }
 
-// giveUp ends the support for a candidate.
+// giveUp frees this node to support any candidate, if it is supporting who.
 func (b *ballot) giveUp(who NodeID) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -22,8 +22,8 @@ type heartbeatLease struct {
 	setTimeout func(time.Duration) // sets Raft's timeout, and makes Raft check it at once
 
 	mu    sync.Mutex
-	from  *caller // the leader that has the lease, or nil
-	last  NodeID  // the last leader that had the lease
+	from  *caller // the stream of the leader that is presumed alive, or nil
+	last  NodeID  // the last leader that was presumed alive
 	heard time.Time
 	until time.Time
 	timer *time.Timer // runs expire no later than until; nil before the first lease
@@ -48,7 +48,8 @@ func (c *heartbeatLease) extend(from *caller, next time.Duration) {
 	c.timer.Reset(next + c.usual)
 }
 
-// limit ends the lease after at most d. It returns the leader that has the lease, or nil.
+// limit presumes the leader alive for at most d more, unless it sends another heartbeat. It returns the leader's
+// stream, or nil if no leader is presumed alive.
 func (c *heartbeatLease) limit(d time.Duration) *caller {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -56,7 +57,7 @@ func (c *heartbeatLease) limit(d time.Duration) *caller {
 	return c.from
 }
 
-// lost ends the lease if it belongs to the stream from, which has closed, and reports whether it did.
+// lost stops presuming the leader alive if from, a stream that has closed, is the leader's. It reports whether it is.
 func (c *heartbeatLease) lost(from *caller) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -74,8 +75,8 @@ func (c *heartbeatLease) shorten(until time.Time) {
 	}
 }
 
-// expire ends the lease once it has run out and the leader has also been silent for the usual timeout, so that Raft's
-// immediate check finds the leader missing.
+// expire stops presuming the leader alive once its promised heartbeat is overdue and the leader has also been silent
+// for the usual timeout, so that Raft's immediate check finds the leader missing.
 func (c *heartbeatLease) expire() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -90,7 +91,7 @@ func (c *heartbeatLease) expire() {
 	c.setTimeout(c.usual)
 }
 
-// revoke ends the lease at once, because this node is not following a leader.
+// revoke stops presuming a leader alive at once, because this node is not following a leader.
 func (c *heartbeatLease) revoke() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -100,7 +101,7 @@ func (c *heartbeatLease) revoke() {
 	}
 }
 
-// leader returns the last leader that had the lease.
+// leader returns the last leader that this node has presumed alive.
 func (c *heartbeatLease) leader() NodeID {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -19,10 +19,10 @@ type heartbeatAligner struct {
 	sendNow func()        // makes Raft send heartbeats at once
 
 	mu   sync.Mutex
-	next chan struct{} // closed at the next beat; nil if nobody waits
+	next chan struct{} // closed at the next common tick; nil if no heartbeat waits
 }
 
-// beat returns a channel that is closed at the next beat.
+// beat returns a channel that is closed at the next tick, when the heartbeats to all followers are due together.
 func (u *heartbeatAligner) beat() <-chan struct{} {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -42,8 +42,8 @@ func (u *heartbeatAligner) beat() <-chan struct{} {
 	return u.next
 }
 
-// delayIdleHeartbeat blocks until the next beat if q is a heartbeat that need not be sent before then, and reports
-// whether it did.
+// delayIdleHeartbeat blocks until the next common tick of all followers' heartbeats if q is a heartbeat that need not
+// be sent before then, and reports whether it did.
 func (t *transport) delayIdleHeartbeat(p *peer, q *request) bool {
 	if !q.heartbeat() || p.skippableFor(q, t.interval()) <= t.aligner.every {
 		return false

@@ -21,7 +21,7 @@ import (
 
 const (
 	snapshotEvery = time.Minute // how often Raft checks whether a snapshot is due
-	snapshotAfter = 1024        // entries
+	snapshotAfter = 1024        // new log entries after which Raft takes a snapshot
 	trailing      = 64          // entries kept after a snapshot, for followers that lag slightly
 )
 
@@ -29,8 +29,8 @@ const (
 type stopReason int
 
 const (
-	stopDiskFailed  stopReason = iota + 1 // its log failed
-	stopOldCopy                           // its log is an old copy
+	stopDiskFailed  stopReason = iota + 1 // its log cannot be written or read
+	stopOldCopy                           // a peer has seen more of its log than there is, so the log is an old copy
 	stopRemoved                           // this node is no longer a voter
 	stopUnfilled                          // no leader filled its new log
 	stopLogReplaced                       // a snapshot has replaced a longer log
@@ -50,10 +50,10 @@ type instance struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	mu      sync.Mutex     // guards adding to pending against stop
+	mu      sync.Mutex     // keeps pending from growing once stop has begun
 	pending sync.WaitGroup // goroutines that wait for Raft, which does not answer after shutdown
 
-	snapshotDue chan struct{} // a snapshot is due
+	snapshotDue chan struct{} // signals that the log has grown enough to take a snapshot
 	ended       atomic.Int32  // the first stopReason that occurred, or 0
 	leadTerm    atomic.Uint64 // the term in which this node leads and has applied all earlier commits, or 0
 }
@@ -194,8 +194,9 @@ func (i *instance) stop() error {
 	return errors.Join(err, i.store.close())
 }
 
-// watch follows Raft's changes of state until the instance is stopped. It completes a takeover of the leadership,
-// cleans up after losing it, asks whether an unlisted node was removed, and gives up a log that no leader fills.
+// watch follows Raft's changes of state until the instance is stopped. It prepares this node to lead after an election,
+// cleans up after losing it, asks whether this node was removed if the configuration omits it, and gives up a log that
+// no leader fills.
 func (i *instance) watch(q *Quorum, events <-chan raft.Observation) {
 	begun := time.Now()
 	for {
@@ -337,7 +338,7 @@ func (i *instance) leader() NodeID {
 	return NodeID(id)
 }
 
-// mark returns the furthest position that the log has ever had.
+// mark returns the highest term and the furthest entry that the log has ever had.
 func (i *instance) mark() mark { return i.position().join(i.store.furthest()) }
 
 // position returns the current term and the last entry of the log, or of its snapshot if that is later.

@@ -48,7 +48,7 @@ type fsmAdapter struct {
 	dueAt       uint64        // if not 0, a snapshot is due once the entry with this index is applied
 	snapshotDue func()        // called when a snapshot is due
 	committed   atomic.Pointer[raft.Configuration]
-	configured  func() // called when a configuration is committed
+	configured  func() // called when Raft commits a change of the voters
 }
 
 var (

@@ -24,15 +24,15 @@ type TableState struct {
 	Alone        bool   // it is the only voter
 	HasLeader    bool   // the node can reach the table's leader
 	Voters       uint64 // from a voter: the number of voters that it knows of
-	Turn         uint64 // how often the table's only vote has been handed over
-	Recipient    NodeID // the recipient, if this node made the last hand-over
-	Offer        LogID  // the copy that the recipient is to take, until it is known to have done so
-	Restored     bool   // its state is an old copy, and it has not yet learned who votes
+	Turn         uint64 // how often the table's sole voter has handed its vote to another node
+	Recipient    NodeID // the node that got the vote, if this node made the last hand-over
+	Offer        LogID  // the table's copy that Recipient is to start from, until it is known to have done so
+	Restored     bool   // its state is from a backup or outdated, and it has not yet learned who votes
 	HighestIndex uint64 // from a client: the highest index in an answer of any leader of the table
 	Hops         uint8  // its distance from the leader, in connections; 0 if it leads or has no route
 }
 
-// An Action is what a node should do after it has met another.
+// An Action is what a node should do about its lock table after another node has announced its own.
 type Action int
 
 const (
@@ -48,7 +48,7 @@ func (a Action) String() string {
 	return [...]string{"stay", "found", "follow", "wait", "take", "withdraw"}[a]
 }
 
-// A Verdict is the result of Reconcile.
+// A Verdict is Reconcile's decision on what a node does about another node's table, with the reason for the log.
 type Verdict struct {
 	Do  Action
 	Why string
@@ -58,9 +58,10 @@ type Verdict struct {
 }
 
 // Reconcile decides what the node in state mine does about the node in state theirs. Both decide independently and
-// consistently, and all nodes end up in one table, whatever the order of meetings. A shared table ranks above a lone
-// node's; then the higher generation wins, which favors a table that was taken over; then the smaller ID. Giving up a
-// table is safe: its locks are fenced, because the winner's generation is raised above it.
+// consistently, and all nodes end up in one table, in whatever order they learn of each other. A table that several
+// nodes have used ranks above a lone node's; then the higher generation wins, which favors a table that was taken over;
+// then the smaller ID. Giving up a table is safe: the tokens of its locks rank below all new ones, because the winner's
+// generation is raised above it.
 func Reconcile(mine, theirs TableState) Verdict {
 	switch {
 	case mine.Table == TableID{} && theirs.Table == TableID{}:

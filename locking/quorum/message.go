@@ -17,7 +17,7 @@ import (
 const maxCommand = 1 << 20
 
 const (
-	maxEntries  = 64                           // in one message
+	maxEntries  = 64                           // log entries in one message
 	maxPart     = 256 << 10                    // entry bytes per message, without the last; heartbeats wait behind them
 	maxRequest  = maxPart + maxCommand + 8<<10 // the extra is for 100 bytes per entry, and framing
 	maxAnswer   = 1 << 10
@@ -25,7 +25,7 @@ const (
 	maxReason   = 300
 	maxNodeID   = 128
 	maxSnapshot = 64 << 20
-	maxServers  = 64       // in a configuration
+	maxServers  = 64       // nodes in a Raft configuration
 	maxConfig   = 64 << 10 // bytes in a configuration
 )
 
@@ -46,13 +46,13 @@ type request struct {
 	kind    kind
 	term    uint64
 	index   uint64 // of the previous entry, or the last entry of the candidate or snapshot
-	logTerm uint64 // of that entry
+	logTerm uint64 // the term of the entry at index
 	commit  uint64
 	entries []*raft.Log
 	flag    bool   // in a vote request: this is a leadership transfer
 	next    uint64 // in a heartbeat: milliseconds until the next one, at most
 
-	config      []byte // of a snapshot
+	config      []byte // the encoded Raft configuration of a snapshot
 	configIndex uint64
 	size        uint64
 }
@@ -211,7 +211,7 @@ func (m mark) behind(other mark) bool {
 	return m.term < other.term || m.logTerm < other.logTerm || m.logTerm == other.logTerm && m.index < other.index
 }
 
-// join combines two marks of one log into the furthest known.
+// join combines two positions of one log into the furthest known: the higher term, and the later last entry.
 func (m mark) join(other mark) mark {
 	m.term = max(m.term, other.term)
 	if other.logTerm > m.logTerm || other.logTerm == m.logTerm && other.index > m.index {

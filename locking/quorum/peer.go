@@ -28,7 +28,7 @@ type peer struct {
 	// What it has acknowledged as a follower in term.
 	term          uint64
 	lastHeartbeat time.Time     // when its last acknowledged heartbeat was sent
-	next          time.Duration // the interval that this heartbeat promised
+	next          time.Duration // the time until the next heartbeat, as the last one promised
 	index         uint64
 	knownCommit   uint64 // the commit index that it knows
 }
@@ -68,7 +68,8 @@ func (p *peer) put(t *transport, l *outboundStream) {
 	}
 }
 
-// setLog records the log that the peer has announced. If that is a new log, the mark of the old one is forgotten.
+// setLog records the log that the peer has announced. If that is a new log, the furthest known position of the old one
+// is forgotten.
 func (p *peer) setLog(log LogID) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -91,8 +92,8 @@ func (p *peer) note(m mark) {
 	p.mark = p.mark.join(m)
 }
 
-// noteAnswer updates the peer's mark from an answer: what it acknowledges is on its disk. Pre-votes are ignored,
-// because their term has not begun yet.
+// noteAnswer advances the furthest known position of the peer's log from an answer: what the peer acknowledges is on
+// its disk. Pre-votes are ignored, because their term has not begun yet.
 func (p *peer) noteAnswer(q *request, a answer) {
 	switch {
 	case a.granted && (q.kind == kindAppend || q.kind == kindSnapshot):
@@ -102,7 +103,8 @@ func (p *peer) noteAnswer(q *request, a answer) {
 	}
 }
 
-// noteRequest updates the peer's mark from a request: candidates and leaders have stored the entries that they cite.
+// noteRequest advances the furthest known position of the peer's log from a request: candidates and leaders have stored
+// the entries that they cite.
 func (p *peer) noteRequest(q *request) {
 	switch q.kind {
 	case kindVote:
@@ -112,7 +114,7 @@ func (p *peer) noteRequest(q *request) {
 	}
 }
 
-// end returns the mark of a log in term that ends with the last entry that q carries or cites.
+// end returns the position of a log in term that ends with the last entry that q carries or cites.
 func (q *request) end(term uint64) mark {
 	if n := len(q.entries); n > 0 {
 		return mark{term, q.entries[n-1].Term, q.entries[n-1].Index}

@@ -130,8 +130,8 @@ func (q *Quorum) Verify(ctx context.Context) error {
 	return nil
 }
 
-// Greet opens a Raft stream to a node that claims to be the leader. If this node has lost its vote, it learns that from
-// the answer, and becomes a client.
+// Greet opens a Raft stream to a node that claims to be the leader. If this node is no longer a voter, it learns that
+// from the answer, and becomes a client.
 func (q *Quorum) Greet(ctx context.Context, leader NodeID) {
 	if i := q.current.Load(); i != nil {
 		_, _ = i.reach(ctx, leader) // if the leader answers that this node was removed, greet stops the log

@@ -104,8 +104,8 @@ type Quorum struct {
 
 	mu      longMutex // also held while a log shuts down
 	record  *record
-	unsaved bool  // the last save has failed, so the disk may have another record
-	sealed  LogID // this log must not be started: see Seal
+	unsaved bool  // the last save has failed, so the file on disk may be out of date
+	sealed  LogID // the log that stays stopped while its vote is handed over: see Seal
 	problem error
 	retryAt time.Time // when to retry a log that failed
 	pause   time.Duration
@@ -182,14 +182,15 @@ func (q *Quorum) resume() error {
 	case moved:
 		q.log.Warn("the lock log is lost, or a copy: this node votes again when the leader has re-added it", "dir", dir)
 		return q.discardLog()
-	case copied && r.log == LogID{} && r.table != TableID{}: // it may have been given the vote since
+	case copied && r.log == LogID{} && r.table != TableID{}: // the node may have become the only voter since the backup
 		r.restored = true
 	}
 	return removeOtherLogs(dir, r.log)
 }
 
-// discardLog deletes a log that is outdated or no longer needed. A sole voter thereby becomes a restored node. The
-// caller holds the mutex, or has exclusive access.
+// discardLog deletes a log that is outdated or no longer needed. A sole voter then counts as restored from a backup,
+// and grants no locks until it has recovered the table (restored.go). The caller holds the mutex, or has exclusive
+// access.
 func (q *Quorum) discardLog() error {
 	r := q.record
 	r.restored = r.restored || r.alone
@@ -200,13 +201,14 @@ func (q *Quorum) discardLog() error {
 	return removeOtherLogs(q.config.Dir, r.log)
 }
 
-// clearLog removes the log from the record.
+// clearLog changes the node's record, in memory, to say that it has no log. It deletes no files.
 func (q *Quorum) clearLog() {
 	r := q.record
 	r.log, r.identity, r.founded, r.alone = LogID{}, logIdentity{}, false, false
 }
 
-// save writes the record, with the current marks of the other nodes' logs. The caller holds the mutex.
+// save writes the node's record to disk, with the furthest positions that it has seen of the other nodes' logs. The
+// caller holds the mutex.
 func (q *Quorum) save() error {
 	r := q.record
 	if i := q.current.Load(); i != nil {
@@ -288,9 +290,10 @@ func (q *Quorum) step() (wait time.Duration) {
 	return wait
 }
 
-// tryStart starts an instance, like start. If that fails, it returns the time until the next attempt.
+// tryStart starts Raft on the node's log; kept is as for start. If that fails, it returns the time until the next
+// attempt.
 func (q *Quorum) tryStart(kept *fsmAdapter) time.Duration {
-	if q.unsaved { // the disk may say that the vote was given away
+	if q.unsaved { // the record on disk may say that another node has replaced this one as the voter
 		if err := q.save(); err != nil {
 			return q.backOff(err)
 		}
@@ -304,7 +307,7 @@ func (q *Quorum) tryStart(kept *fsmAdapter) time.Duration {
 	return q.backOff(err)
 }
 
-// backOff records why there is no instance, and returns the time until the next attempt.
+// backOff records why Raft cannot run on the log, and returns the time until the next attempt.
 func (q *Quorum) backOff(err error) time.Duration {
 	if q.problem == nil || q.problem.Error() != err.Error() {
 		q.log.Warn("the lock log cannot be used; retrying", "cause", err)
@@ -315,7 +318,8 @@ func (q *Quorum) backOff(err error) time.Duration {
 	return q.pause
 }
 
-// halt stops the current instance, and keeps what it has seen of the other nodes' logs. The caller holds the mutex.
+// halt stops the running Raft instance, and keeps what it has seen of the other nodes' logs. The caller holds the
+// mutex.
 func (q *Quorum) halt(i *instance) error {
 	q.record.marks = i.transport.marks()
 	q.current.Store(nil)

@@ -111,8 +111,8 @@ func (i *instance) unwanted(want []NodeID, reached reached) []NodeID {
 
 // remove takes a node out of the configuration.
 func (i *instance) remove(ctx context.Context, id NodeID, reached reached) error {
-	// Commit a barrier first, which proves that a majority is alive. If another voter had just died, the removal would
-	// exist only in this log, and the unreachable node could not restore the majority by returning.
+	// Commit an empty Raft entry first, which proves that a majority is alive. If another voter had just died, the
+	// removal would exist only in this log, and the unreachable node could not restore the majority by returning.
 	if reached[id] == "" {
 		if err := i.await(ctx, func() raft.Future { return i.raft.Barrier(0) }); err != nil {
 			return err

@@ -49,7 +49,8 @@ func (q *Quorum) Reinstate(gone func(NodeID) bool) (bool, error) {
 	return err == nil, err
 }
 
-// reinstatement returns the entry that Reinstate has to append, or nil.
+// reinstatement returns the log entry that restores the three voters from before this node's uncommitted removal of
+// one. It returns nil if the conditions of Reinstate are not met.
 func (q *Quorum) reinstatement(i *instance, gone func(NodeID) bool) (*raft.Log, error) {
 	voters, at := i.voters(), i.position()
 	others := without(voters, q.config.Node)

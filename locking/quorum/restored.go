@@ -14,7 +14,8 @@ import (
 // snapshot of a file system or a machine keeps the identity. That case is detected at the first meeting with a node
 // that knows of a later hand-over or log entry: see Reconcile.
 
-// Withdraw marks this node as restored and deletes its log, because theirs shows that its state is outdated.
+// Withdraw deletes this node's log, because the announced state theirs shows that it is outdated. The node then counts
+// as restored from a backup, and grants no locks until it has rejoined or recovered the table.
 func (q *Quorum) Withdraw(theirs TableState) error {
 	return q.change(func(r *record) error {
 		if r.table != theirs.Table {
@@ -27,7 +28,8 @@ func (q *Quorum) Withdraw(theirs TableState) error {
 	}, nil)
 }
 
-// Rejoin makes a restored node an ordinary one. The caller has heard from a node that leads the table.
+// Rejoin ends the recovery of a node that was restored from a backup. The caller has heard from a node that leads the
+// table, so there is nothing to recover.
 func (q *Quorum) Rejoin() error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -38,9 +40,9 @@ func (q *Quorum) Rejoin() error {
 	return update(q, &q.record.restored, false)
 }
 
-// Awaits reports whether the restored node in state mine has to wait for the node in state theirs, instead of
-// recovering its table. That is so if the other node votes, knows a leader, is handing over the vote, has a table that
-// this node should follow, or is restored too and has the smaller ID.
+// Awaits reports whether the node in state mine, which was restored from a backup, has to wait for the node in state
+// theirs, instead of recovering its table. That is so if the other node votes, knows a leader, is handing over the
+// vote, has a table that this node should follow, or is restored too and has the smaller ID.
 func Awaits(mine, theirs TableState) bool {
 	if theirs.Table != mine.Table {
 		return Reconcile(mine, theirs).Do == Follow
@@ -48,8 +50,8 @@ func Awaits(mine, theirs TableState) bool {
 	return theirs.Voter || theirs.HasLeader || theirs.Offer != LogID{} || theirs.Restored && theirs.Node < mine.Node
 }
 
-// Recover makes a restored node the only voter of a new table, with a higher generation, that starts from c. The caller
-// has made sure that no member votes, and that c contains every lock still in use.
+// Recover makes a node that was restored from a backup the only voter of a new table, with a higher generation, that
+// starts from c. The caller has made sure that no member votes, and that c contains every lock still in use.
 func (q *Quorum) Recover(c Copy) error {
 	return q.change(func(r *record) error {
 		if !r.restored || r.table != c.Table {

@@ -101,7 +101,8 @@ func (t *transport) serve(p *peer, c *caller) {
 	}
 }
 
-// acceptGreeting exchanges greetings, within the short timeout.
+// acceptGreeting exchanges the first messages of a stream that a peer has opened, which name the table and the logs. It
+// reports whether the stream may be used.
 func (t *transport) acceptGreeting(p *peer, c *caller) bool {
 	late := time.AfterFunc(t.pace.short, func() { c.s.Close() })
 	defer late.Stop()
@@ -156,7 +157,8 @@ func (t *transport) campaign(id NodeID, log LogID) error {
 	return err
 }
 
-// handleAppend passes a leader's AppendEntries request to Raft, and extends the leader's lease if Raft accepts it.
+// handleAppend passes a leader's AppendEntries request to Raft, and presumes the leader alive for longer if Raft
+// accepts it.
 func (t *transport) handleAppend(c *caller, q *request) (answer, error) {
 	if len(q.entries) > 0 {
 		t.markActive()

@@ -24,7 +24,7 @@ type Status struct {
 	Leading    bool   // this node is the leader, and has applied all commits of earlier terms
 	Term       uint64 // if it changes while Leading, the leadership was lost and regained
 	Voters     []NodeID
-	Restored   bool  // its state is an old copy, and it has not yet learned who votes
+	Restored   bool  // its state is from a backup or outdated, and it has not yet learned who votes
 	Problem    error // why this voter cannot vote; usually a *diskError
 }
 

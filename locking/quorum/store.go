@@ -48,7 +48,7 @@ type store struct {
 
 	mu  sync.Mutex
 	err *diskError
-	end mark // the last entry before a truncation: see furthest
+	end mark // the furthest entry that the log had before entries were dropped from its end
 
 	cached [2]raft.Log // the lowest and the highest entry that were read since entries were last dropped
 	drops  int         // how often entries were dropped
@@ -165,11 +165,12 @@ func (s *store) Get(key []byte) ([]byte, error) {
 
 func (s *store) GetUint64(key []byte) (uint64, error) { return s.wal.GetUint64(key) }
 
-// longAtStart is the number of entries beyond which a start takes a snapshot. Raft's own timer never fires in a daemon
-// that runs for under a minute, and each start reads all entries since the last snapshot.
+// longAtStart is the number of log entries beyond which a node takes a snapshot when it starts. Raft's own timer never
+// fires in a daemon that runs for under a minute, and each start reads all entries since the last snapshot.
 const longAtStart = 4 * trailing
 
-// endIfLong returns the index of the last entry if the log has over longAtStart, and else 0.
+// endIfLong returns the index of the last entry if the log has so many entries that a snapshot is due at startup
+// (longAtStart), and else 0.
 func (s *store) endIfLong() uint64 {
 	first, firstErr := s.FirstIndex()
 	last, err := s.LastIndex()
@@ -262,7 +263,8 @@ func (s *store) read(index uint64, l *raft.Log) error {
 // drops entries that conflict with the leader's, and stores the leader's in a second step. So the store records its
 // last entry before it drops it. An old copy also lacks that record, and is still detected.
 
-// furthestKey names the record in the stable store.
+// furthestKey is the key under which the stable store records the furthest entry that the log had before it was
+// truncated.
 var furthestKey = []byte("FurthestEntry")
 
 // furthest returns the last entry that the log had before it was truncated, or zero if it never was.

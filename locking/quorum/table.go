@@ -51,7 +51,7 @@ type record struct {
 	founded    bool   // the log was started here, not by a remote leader
 	alone      bool   // this node was the only voter, as far as it last knew
 	shared     bool   // other nodes have used the table
-	restored   bool   // the state is an old copy: see restored.go
+	restored   bool   // the state is from a backup or outdated, so the node grants no locks: see restored.go
 	stamp      copyDetector
 	identity   logIdentity
 	marks      map[NodeID]peerLog
@@ -101,7 +101,7 @@ func (r *record) fields(c *wire.Codec, node *NodeID) {
 	wire.Message(c, 17, r.stamp.fields)
 }
 
-// A storedMark is one entry of record.marks.
+// A storedMark is the stored form of the furthest position that this node has seen of another node's log.
 type storedMark struct {
 	node NodeID
 	peerLog

@@ -146,7 +146,7 @@ func (t *transport) drop(s io.Closer) {
 	delete(t.streams, s)
 }
 
-// marks returns what is known of the other nodes' logs.
+// marks returns the ID of each other node's log, and the furthest position seen of it.
 func (t *transport) marks() map[NodeID]peerLog {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -170,7 +170,7 @@ func (t *transport) peer(id NodeID) *peer {
 	return p
 }
 
-// markActive marks the log as active.
+// markActive records that the log is in use now, so that heartbeats are frequent for a while.
 func (t *transport) markActive() { t.active.Store(time.Now().UnixNano()) }
 
 // interval returns the current heartbeat interval.
@@ -181,7 +181,7 @@ func (t *transport) interval() time.Duration {
 	return t.pace.idle
 }
 
-// probeLeader asks the leader for a heartbeat, and ends its lease unless one arrives soon.
+// probeLeader asks the leader for a heartbeat, and stops presuming it alive unless one arrives soon.
 func (t *transport) probeLeader() {
 	t.markActive()
 	if leader := t.lease.limit(t.pace.raft / 2); leader != nil {
@@ -189,7 +189,8 @@ func (t *transport) probeLeader() {
 	}
 }
 
-// suspect makes all voters probe the leader. A new leader can be elected only if their leases end, too.
+// suspect makes all voters ask the leader for a heartbeat. A new leader can be elected only if they, too, stop
+// presuming the old one alive.
 func (t *transport) suspect() {
 	t.markActive()
 	if t.lease.limit(t.pace.raft/2) != nil {
@@ -197,7 +198,8 @@ func (t *transport) suspect() {
 	}
 }
 
-// sendAliveProbe sends kindAlive to nodes, unless that is already in progress. A live leader responds with heartbeats.
+// sendAliveProbe tells nodes that this node doubts that the leader is alive, unless that is already in progress. A live
+// leader responds with heartbeats.
 func (t *transport) sendAliveProbe(nodes ...NodeID) {
 	if !t.asking.CompareAndSwap(false, true) {
 		return
@@ -465,8 +467,8 @@ func (t *transport) greet(p *peer, l *outboundStream) error {
 	return t.checkGreeting(p, &g)
 }
 
-// checkGreeting checks an accepted greeting: it must be about the same table, and must not show that this log is an old
-// copy.
+// checkGreeting checks the first message of a peer on a stream: it must be about the same table, and must not show that
+// this log is an old copy.
 func (t *transport) checkGreeting(p *peer, g *greeting) error {
 	if g.table != t.table {
 		return fmt.Errorf("its table is %s, this node's is %s", g.table, t.table)

@@ -24,8 +24,8 @@ type round struct {
 	follows bool // valid when done is closed
 }
 
-// join returns a round that has not begun yet, and whether the caller must run it. The round's term is the highest that
-// any of its callers has asked for.
+// join returns a round, one check of whether the peer follows this leader, that has not begun yet, and whether the
+// caller must run it. The round's term is the highest that any of its callers has asked for.
 func (c *leaderChecks) join(term uint64) (r *round, run bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -37,7 +37,7 @@ func (c *leaderChecks) join(term uint64) (r *round, run bool) {
 	return c.next, run
 }
 
-// take returns the next round to run. If nobody waits for one, it returns nil and clears running.
+// take returns the next check of the peer to run. If nobody waits for one, it returns nil and clears running.
 func (c *leaderChecks) take() *round {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -59,7 +59,8 @@ func (t *transport) heartbeatNow(id NodeID) {
 	}
 }
 
-// runRounds runs rounds with p for as long as callers keep joining.
+// runRounds sends p one heartbeat after another to check that it follows this leader, for as long as callers wait for a
+// new check.
 func (t *transport) runRounds(p *peer) {
 	for r := p.checks.take(); r != nil; r = p.checks.take() {
 		q := &request{kind: kindAppend, term: r.term, next: uint64(t.interval().Milliseconds())}

@@ -27,7 +27,8 @@ var (
 	errTooLarge = errors.New("the lock table is too large to be sent")
 )
 
-// Seal stops the log of the only voter, and returns its state as an offer. The caller must call Unseal afterwards.
+// Seal begins to hand the only vote to another node: it stops the log, and returns the table as a Copy to offer to that
+// node. The caller must call Unseal afterwards.
 func (q *Quorum) Seal() (Copy, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -51,7 +52,7 @@ func (q *Quorum) Seal() (Copy, error) {
 	return c, nil
 }
 
-// Unseal restarts the log, unless the vote was given away.
+// Unseal ends the pause that Seal began. The log restarts, unless Give has meanwhile made another node the only voter.
 func (q *Quorum) Unseal() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -59,7 +60,8 @@ func (q *Quorum) Unseal() {
 	q.wake()
 }
 
-// Give permanently gives the vote to a node. offer is the result of Seal.
+// Give permanently makes recipient the only voter in place of this node, and deletes this node's log. offer is the copy
+// of the table that Seal returned.
 func (q *Quorum) Give(recipient NodeID, offer Copy) error {
 	return q.change(func(r *record) error {
 		if r.log == (LogID{}) || r.log != q.sealed || r.table != offer.Table {
@@ -74,8 +76,8 @@ func (q *Quorum) Give(recipient NodeID, offer Copy) error {
 	}, nil)
 }
 
-// Take makes this node the only voter, if the giver's announced state says so. It does nothing until Keep has stored
-// the offer.
+// Take makes this node the only voter, if the former one announces in giver that it has handed its vote to this node.
+// It does nothing until Keep has stored the copy of the table that was offered with the vote.
 func (q *Quorum) Take(giver TableState) error {
 	c := q.copies.get(giver.Table)
 	if c.Offer == (LogID{}) || c.Offer != giver.Offer || giver.Recipient != q.config.Node {
@@ -94,15 +96,16 @@ func (q *Quorum) Take(giver TableState) error {
 	}, nil)
 }
 
-// handOvers is what a node knows of how the vote of its table was handed over.
+// handOvers is what a node knows of how the only vote of its table has passed from one node to another.
 type handOvers struct {
 	turn      uint64 // number of hand-overs
-	recipient NodeID // of the last one, if this node made it
-	offer     LogID  // the copy that the recipient is to take, until it is known to have handled it
+	recipient NodeID // the node that got the vote, if this node made the last hand-over
+	offer     LogID  // the table's copy that the recipient is to start from, until it has handled it
 }
 
-// after returns what is known after a meeting with a node of the same table. A turn is learned from voters only. From
-// others, a recipient could learn its turn before it has taken the vote, and would then never take it.
+// after returns h updated with what another node of the same table has announced. The number of hand-overs is learned
+// only from voters. From others, a recipient could learn the new number before it has taken the vote, and would then
+// never take it.
 func (h handOvers) after(theirs TableState) handOvers {
 	switch {
 	case theirs.Voter && theirs.Turn > h.turn:

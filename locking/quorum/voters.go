@@ -14,7 +14,7 @@ type Member struct {
 	AlwaysOn bool          // it stays online, unlike a laptop
 	Witness  bool          // it only votes and has no folder; implies AlwaysOn
 	Up       bool          // it is connected now
-	Gone     bool          // it was forgotten or has left, or is about to
+	Gone     bool          // it must not vote: it was removed, is about to be, or abstains
 	Away     time.Duration // how long the leader has not been able to reach it
 }
 
@@ -33,7 +33,7 @@ const longAway = 90 * time.Second
 // only voter, or an always-on node takes over from it. If self is gone, any node that is up does.
 func Voters(self NodeID, current []NodeID, members []Member, want int) []NodeID {
 	votes := func(m Member) bool { return slices.Contains(current, m.ID) }
-	var eligible []Member // the eligible members
+	var eligible []Member // always on, and either connected or voting already
 	for _, m := range members {
 		if !m.Gone && (m.AlwaysOn || m.Witness) && (m.Up || votes(m) || m.ID == self) {
 			eligible = append(eligible, m)
@@ -62,7 +62,7 @@ func Voters(self NodeID, current []NodeID, members []Member, want int) []NodeID 
 }
 
 // chooseSoleVoter chooses the only voter: the leader, unless it is not always on and an always-on node is up, or it is
-// gone and any other node is up. fit has the always-on members, the best first.
+// gone and any other node is up. eligible has the always-on members, the best first.
 func chooseSoleVoter(self NodeID, eligible, members []Member) NodeID {
 	if slices.ContainsFunc(eligible, func(m Member) bool { return m.ID == self }) {
 		return self
