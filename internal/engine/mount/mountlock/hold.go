@@ -14,6 +14,7 @@ import (
 	"resonate/internal/engine/peers/barriers"
 	"resonate/internal/reconcile"
 	"resonate/locking"
+	"resonate/locking/lockservice"
 	"resonate/merkle"
 	"resonate/pkg/timers"
 )
@@ -340,6 +341,51 @@ func (h *PathLock) ask(ctx context.Context, begun time.Time) (had bool, err erro
 		return false, ErrHeld
 	}
 	return h.grant != nil, err // without a grant the caller asks again: there may be a new leader
+}
+
+// await asks the lock table for scopes. It returns nil without a grant if the caller is to ask again.
+func (h *PathLock) await(ctx context.Context, scopes []locking.Scope, begun time.Time) error {
+	var blocker *locking.Claim
+	asked := time.Now()
+	r := publishlock.Request{Scopes: scopes, Keep: func(_ locking.RequestID, g *locking.Grant) { h.keep(g) }}
+	if h.m.sharesAny(scopes) && !h.o.Shared || !h.o.Guaranteed && h.m.locksAny(scopes) {
+		r.Claim = locking.Upgrade(scopes)
+	}
+	r.Judge = func(b *locking.Claim, absent bool) error {
+		if blocker = b; h.advances(b) {
+			h.blocker, h.advanced = b.Request, time.Now()
+			timers.ResetIdle(ctx)
+		}
+		if h.o.Guaranteed && h.m.lacksMajority() {
+			return errAgain // Acquire decides what is possible without one
+		}
+		if (h.o.Guaranteed || h.m.ReadOnly && h.m.locksAny(wholeFolder)) && h.m.awaitsLeader() {
+			h.advanced = time.Now()
+			timers.ResetIdle(ctx)
+			return nil
+		}
+		if err := h.checkWait(b, absent, begun); err != nil || absent && !h.joins(b) {
+			return err
+		}
+		return h.checkRequest(r.Claim, b, time.Since(asked))
+	}
+	err := h.m.PublishLocks.Await(ctx, r)
+	if err == errJoin {
+		h.owner = h.o.Owner.String()
+		r.Claim = locking.SharedByProgram(scopes, locking.StampOwner(time.Now(), h.owner))
+		r.Keep = func(id locking.RequestID, g *locking.Grant) { h.claim = id; h.keep(g) }
+		err = h.m.PublishLocks.Await(ctx, r)
+	}
+	switch {
+	case err == errAgain:
+		h.madeWay = true
+		return nil
+	case errors.Is(err, lockservice.ErrDeadlock):
+		return ErrDeadlock
+	case !h.o.Guaranteed && (errors.Is(err, ErrHeld) || errors.Is(err, context.DeadlineExceeded)):
+		h.m.PublishLocks.LogBusy(h.path, blocker)
+	}
+	return err
 }
 
 // queuedTimeout is how long a rename waits behind another node's queued request. A delegation would have been recalled
