@@ -47,7 +47,7 @@ func (n *node) getAttr(thread uint32, out *fuse.AttrOut) error {
 		out.SetTimeout(cacheTime)
 	case err == errNameless && n.isDir():
 		out.Nlink = 0
-	case err == errNameless && st.Nlink > 0: // its name in the history does not count
+	case err == errNameless && st.Nlink > 0: // the file's link in the history does not count
 		out.Nlink--
 	}
 	return nil
@@ -87,8 +87,8 @@ func (n *node) resize(ctx *fuse.Context, flags uint32, size int64) error {
 	return n.write(ctx, flags, truncate(size))
 }
 
-// changeAttributes calls do under the cluster's lock of n. If that needs a long download, it defers the request where
-// it can (deferred_linux.go). in is nil for extended attributes.
+// changeAttributes calls do under the cluster's lock of n. If that needs a long download, it answers ESTALE where it
+// can, so that the kernel retries the call after the download (deferred_linux.go). in is nil for extended attributes.
 func (n *node) changeAttributes(request *fuse.Context, in *fuse.SetAttrIn, do func(*file) error) error {
 	change := func(brief bool) error { return n.changeAttributesNow(request, in, brief, do) }
 	if dir := n.defersIn(); dir != nil {

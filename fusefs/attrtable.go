@@ -20,7 +20,7 @@ import (
 type shownAttrs struct {
 	Number, Size, Blocks uint64
 	MTime, CTime         int64
-	Mode                 uint32 // only compared
+	Mode                 uint32 // never shown; it only helps to detect a change
 }
 
 // A shownEntry has the attributes to show for one file. Content and Change are hashes of the real attributes for which
@@ -34,7 +34,7 @@ type shownEntry struct {
 func (a shownAttrs) content() uint64 { return shownHash("", a.Size, uint64(a.MTime)) }
 func (a shownAttrs) change() uint64  { return shownHash("", uint64(a.Mode), uint64(a.CTime)) }
 
-// shownHash returns a key that is the same in every run.
+// shownHash hashes a name and some numbers. The result is the same in every run, so it can be stored.
 func shownHash(name string, words ...uint64) uint64 {
 	buf := make([]byte, 0, 128)
 	for _, w := range words {
@@ -47,7 +47,8 @@ func shownHash(name string, words ...uint64) uint64 {
 // shownGeneration is the number of recently used entries that a table keeps at least. It keeps twice as many at most.
 const shownGeneration = 1 << 17
 
-// A shownTable maps keys of files and directories to attributes. The zero value is empty. It is safe for concurrent
+// A shownTable has the attributes that programs see in place of those on disk, so that downloads and evictions stay
+// hidden. Its keys are hashes that identify files and directories. The zero value is empty. It is safe for concurrent
 // use.
 type shownTable struct {
 	mu         sync.Mutex

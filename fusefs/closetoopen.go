@@ -35,7 +35,7 @@ type Expected struct {
 // An ExpectedKind says what a path is about to become.
 type ExpectedKind int
 
-// The kinds.
+// The kinds of version that can be on their way to a path.
 const (
 	ExpectedFile  ExpectedKind = iota
 	ExpectedOther              // a directory or a link, which has no content to wait for

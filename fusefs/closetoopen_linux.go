@@ -23,7 +23,7 @@ import (
 // other programs there. Instead, it describes the expected version: a new file as a remote file (remote_linux.go), and
 // an edit as the old file's node with the new size and mtime.
 
-// expects reports whether the folder may expect a version anywhere.
+// expects reports whether any peer's version may be known that is not on disk yet.
 func (m *Mount) expects() bool { return !m.o.Folder.ExpectsNothing() }
 
 // expectedAt returns the version that is expected at a path, or nil.
@@ -74,7 +74,7 @@ func (v *Expected) showEdit(st *unix.Statx_t) {
 	st.Mode, st.Size, st.Blocks, st.Mtime = edited.Mode, edited.Size, edited.Blocks, edited.Mtime
 }
 
-// statExpected is statName for a name whose file or deletion is expected.
+// statExpected fills st for a name as it will be when v, a peer's file or deletion, has arrived.
 func (d directory) statExpected(name string, v *Expected, st *unix.Statx_t) error {
 	if v.Kind == ExpectedDeletion {
 		return unix.ENOENT

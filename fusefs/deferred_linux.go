@@ -39,8 +39,8 @@ type transferError struct{ wait wait }
 
 func (transferError) Error() string { return "the request waits for a transfer" }
 
-// andThen adds next to the wait of err, if that is a transferError. A request is repeated only once, so its wait has to
-// cover all that it is going to need.
+// andThen adds next to the wait of err, if that is a transferError. The kernel retries a request only once, so the wait
+// before the retry has to cover all the transfers that the request needs.
 func andThen(err error, next wait) error {
 	first, ok := errors.AsType[transferError](err)
 	if !ok {
@@ -76,7 +76,8 @@ func (d *deferred) put(thread uint32, w wait) {
 	d.any.Store(true)
 }
 
-// take removes the request of a thread, and reports whether there was one.
+// take removes the record of a thread's request that the kernel is about to retry. It returns the wait that is still to
+// be run, or nil, and whether there was a record.
 func (d *deferred) take(thread uint32) (wait, bool) {
 	if !d.any.Load() {
 		return nil, false
@@ -104,7 +105,7 @@ func (d *deferred) await(cancel <-chan struct{}, in *fuse.InHeader) error {
 }
 
 // deferrable runs a request that changes a name in the directory n. brief is true in the first attempt, in which do may
-// return a transferError if it has not changed anything yet.
+// return a transferError if it has not changed anything yet. The kernel then retries the request after the transfer.
 func (n *node) deferrable(thread uint32, do func(brief bool) error) fuse.Status {
 	return n.m.answer(n.id, n.deferring(thread, do))
 }
@@ -121,8 +122,9 @@ func (n *node) deferring(thread uint32, do func(brief bool) error) error {
 	return err
 }
 
-// defersIn returns the directory through which a change of the attributes of n can be deferred. Deferring matters
-// because the kernel locks the file during the change, and an unlink would wait for it with the directory locked.
+// defersIn returns the directory whose GetAttr can wait for a download on behalf of a change of the attributes of n.
+// The change itself should not wait, because the kernel locks the file during it, and an unlink would wait for the file
+// with the directory locked.
 //
 // It returns nil if the kernel might not retry the call: an open file may be changed through its descriptor, and a name
 // that was stale a moment ago may have used up the one retry.
@@ -139,7 +141,7 @@ func (m *Mount) fetchWait(path string) wait {
 	return func(request context.Context) error { return m.fetch(request, path) }
 }
 
-// briefly waits. If brief is set, it returns a transferError after lockedWait.
+// briefly runs the wait w. If brief is set, it gives up after lockedWait, and returns a transferError that carries w.
 func (w wait) briefly(request context.Context, brief bool) error {
 	if !brief {
 		return w(request)
@@ -171,7 +173,8 @@ func (m *Mount) acquireWait(c Claim) wait {
 	}
 }
 
-// waitingForName is lockWaitContext for a removal, a rename or a change of attributes, which need no content.
+// waitingForName returns the context and the claim with which a removal, a rename or a change of attributes waits for
+// the cluster's lock. These need no content. With brief, a wait for a transfer ends after lockedWait.
 func (m *Mount) waitingForName(request context.Context, brief bool) (context.Context, context.CancelFunc, Claim) {
 	ctx, cancel, claim := lockWaitContext(request, m.o.NameWait)
 	if claim.Entry = true; brief {

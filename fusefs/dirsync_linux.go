@@ -33,7 +33,8 @@ type unsynced struct {
 	lost  bool                        // some directories were forgotten
 }
 
-// noteUnsynced is called before a name changes in the directory n.
+// noteUnsynced records a name that is created, renamed or removed in the directory n, so that the directory's next
+// fsync waits for it.
 func (n *node) noteUnsynced(name string) {
 	is, _, _ := n.lastSeen()
 	u := &n.m.unsynced
@@ -200,12 +201,14 @@ func (d directory) sendWithoutContents(request *fuse.Context, sections []*writeS
 	return nil
 }
 
-// awaitTransfer polls until some paths in left can be skipped, or ctx ends. It returns the paths that must still be
-// waited for. all is the complete list of the fsync.
+// awaitTransfer watches the paths in left, for which the fsync of a directory still waits. The kernel has the directory
+// locked meanwhile, so the fsync gives up waiting for a path whose content needs a transfer, and, if there are many
+// paths, for a file with unsynced writes. awaitTransfer polls until it finds such a path, or ctx ends, and returns the
+// other paths. all is the complete list of the fsync.
 func (d directory) awaitTransfer(ctx context.Context, all, left []string) []string {
 	rest, bulk := slices.Clone(left), len(left) > fewNames
 	for len(rest) == len(left) && timers.Sleep(ctx, lockedWait) == nil {
-		slow, _ := d.m.o.Folder.InTransfer(ctx, all) // if the replica has stopped, send says so
+		slow, _ := d.m.o.Folder.InTransfer(ctx, all) // Mount.send reports it if the replica has stopped
 		rest = slices.DeleteFunc(rest, func(p string) bool { return slices.Contains(slow, p) || bulk && d.dirtySize(path.Base(p)) > 0 })
 	}
 	return rest

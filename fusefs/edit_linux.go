@@ -140,7 +140,7 @@ func (m *Mount) CutOff(path string) {
 	}
 }
 
-// identify is openKind for a caller that needs only the identity.
+// identify opens a path if it has the given S_IFMT bits, and returns its descriptor and its identity on disk.
 func (m *Mount) identify(path string, kind uint16) (safefs.Ref, identity, bool) {
 	var st unix.Statx_t
 	ref, ok := m.openKind(path, kind, &st)
@@ -163,7 +163,7 @@ func (m *Mount) openKind(path string, kind uint16, st *unix.Statx_t) (safefs.Ref
 }
 
 // alias registers n under a second identity, so that a lookup during the swap finds n by either inode. It fails if
-// another machine has that identity, which happens when another hard link of the file was edited first.
+// another node has that identity, which happens when another hard link of the file was edited first.
 func (t *table) alias(n *node, is identity) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -18,13 +18,16 @@ import (
 // them itself (readQueued).
 
 const (
-	seriesLength = 32                   // changes through the mount, from which on events gather
-	gatherTime   = 2 * time.Millisecond // for how long they do
+	// seriesLength is the number of changes through the mount after which inotify events are read in batches.
+	seriesLength = 32
+	// gatherTime is the interval between two batches of inotify events.
+	gatherTime = 2 * time.Millisecond
 )
 
 // A pace decides whether inotify events are read at once or in batches.
 type pace struct {
-	ownChanges    atomic.Int64  // through the mount, since events have last gathered or were read at once
+	// ownChanges counts the changes through the mount since the last batch of events, or the last readNow.
+	ownChanges    atomic.Int64
 	readRequested chan struct{} // holds a token after readNow
 	ctx           context.Context
 	stop          context.CancelFunc

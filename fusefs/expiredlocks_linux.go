@@ -40,7 +40,8 @@ func (w *writeState) confirm(ctx context.Context) error {
 	return nil
 }
 
-// confirmLock is confirm for the lock that programs have on n, if there is one.
+// confirmLock checks the lock that programs have on n, if there is one, and waits for an expired one to be reacquired.
+// The error is errLockLost or errLockExpired.
 func (n *node) confirmLock(ctx context.Context) error {
 	if n.lost.Load() {
 		return errLockLost
@@ -68,8 +69,9 @@ func (m *Mount) retriesAfterOutage(request *fuse.Context, err error) bool {
 	return false
 }
 
-// isLostFor reports whether n is cut off, for a program that opens it. If the program opens it for writing while
-// another program's lock has expired, that lock is declared lost, so that work can continue without a majority.
+// isLostFor is called when a program opens n. It reports whether n was used under a lost lock, and must not be opened.
+// If the program opens it for writing while another program's lock has expired, that lock is given up, so that work can
+// continue without a majority.
 func (n *node) isLostFor(request *fuse.Context, writes bool) bool {
 	expired := n.confirmLock(request) == errLockExpired
 	if expired && writes && !slices.Contains(n.m.lockers.of(request.Pid), n.locks.claim.Load()) {
@@ -78,9 +80,9 @@ func (n *node) isLostFor(request *fuse.Context, writes bool) bool {
 	return n.lost.Load()
 }
 
-// writeBack is write for the dirty pages of a memory map. The kernel neither retries a failed write-back nor reports it
-// to the program. So the pages of a locked file are stored even while the lock has expired, and are withheld from the
-// peers. If pages cannot be stored because a lock has expired, the file is cut off.
+// writeBack writes the dirty pages of a memory map. The kernel neither retries a failed write-back nor reports it to
+// the program. So the pages of a locked file are stored even while the lock has expired, and are withheld from the
+// peers. If pages cannot be stored because a lock has expired, all handles of the file get EIO from then on.
 func (n *node) writeBack(request *fuse.Context, flags uint32, do edit) error {
 	if w := n.locks.claim.Load(); w != nil && w.takesPagesWhileExpired(request.Pid) {
 		return n.edit(request, do)
@@ -94,7 +96,7 @@ func (n *node) writeBack(request *fuse.Context, flags uint32, do edit) error {
 }
 
 // takesPagesWhileExpired reports whether mapped pages may be stored although w, or another lock of the thread's
-// process, has expired. If so, it has recorded the change in the section of w.
+// process, has expired. If so, it has told the replica that the file changes under w.
 func (w *writeState) takesPagesWhileExpired(thread uint32) bool {
 	hold, path := w.held()
 	r, ok := hold.(Section)

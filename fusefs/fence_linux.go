@@ -28,7 +28,8 @@ type fenced struct {
 	broken  bool           // the lock was lost
 }
 
-// section returns the cluster's lock of the file as a Section, if it carries a program's lock, and otherwise nil.
+// section returns the cluster's lock of the file as a Section, which can carry a program's lock. It returns nil for a
+// file that needs no lock of the cluster.
 func (w *writeState) section() Section {
 	hold, _ := w.held()
 	s, _ := hold.(Section)
@@ -119,7 +120,8 @@ func (m *Mount) sections(thread uint32, n *node) ([]*writeState, error) {
 	return list, nil
 }
 
-// addToSections is called before a thread creates the file at a path, or writes to n there.
+// addToSections is called before a thread creates the file at a path, or writes to n there. It records the change under
+// each program's lock that applies, and fails if one is lost or stays expired.
 func (m *Mount) addToSections(thread uint32, n *node, path string) error {
 	list, err := m.sections(thread, n)
 	for _, w := range list {
@@ -130,7 +132,8 @@ func (m *Mount) addToSections(thread uint32, n *node, path string) error {
 	return err
 }
 
-// addNamesToSections is called before a thread removes or renames paths.
+// addNamesToSections is called before a thread removes or renames paths. It records the change under each lock of the
+// thread's process and its ancestors, and fails if one is lost or stays expired.
 func (m *Mount) addNamesToSections(thread uint32, paths ...string) error {
 	list, err := m.sections(thread, nil)
 	for _, w := range list {
@@ -141,7 +144,8 @@ func (m *Mount) addNamesToSections(thread uint32, paths ...string) error {
 	return err
 }
 
-// manyWritten bounds what a section remembers. After that many written files, it drops the closed ones.
+// manyWritten bounds what is remembered of the changes under a program's lock. After that many written files, the
+// closed ones are dropped.
 const manyWritten = 1024
 
 // add records a change under the program's lock w, and reports paths to the replica. n is the written file, or nil.
@@ -225,7 +229,8 @@ const (
 	lockLost
 )
 
-// state returns the state of the program's lock, without waiting. If it finds the lock lost, it cuts the files off.
+// state returns the state of the program's lock, without waiting. If it finds the lock lost, the handles of the files
+// that were used under it get EIO from then on.
 func (w *writeState) state() lockState {
 	w.mu.Lock()
 	hold, broken := w.hold, w.broken
@@ -253,7 +258,8 @@ func (n *node) loseLock() {
 	}
 }
 
-// lose marks the program's lock as lost, and cuts off the locked file and those written under it.
+// lose marks the program's lock as lost. The handles of the locked file, and of those written under the lock, get EIO
+// from then on.
 func (w *writeState) lose() {
 	w.mu.Lock()
 	nodes, before := append(slices.Collect(maps.Keys(w.written)), w.n), w.broken
@@ -312,13 +318,14 @@ func (m *Mount) followRenames(renamed ...*node) {
 	}
 }
 
-// follow replaces the hold of w by one on the file's new path. If it cannot get one, the program's lock is lost.
+// follow moves the cluster's lock of a renamed file to its new path. If it cannot get that lock, the program's lock is
+// lost.
 func (w *writeState) follow() {
 	n := w.n
 	ctx, cancel, claim := lockWaitContext(context.Background(), n.m.o.NameWait)
 	defer cancel()
 	if n.acquiring.lock(ctx) != nil {
-		return // its holder requests the lock of the new path
+		return // the request that holds n.acquiring asks for the lock of the new path
 	}
 	defer n.acquiring.unlock()
 	n.mu.Lock()

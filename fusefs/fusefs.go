@@ -78,7 +78,8 @@ type Claim struct {
 	Linked bool          // the file has other hard links, which are claimed with it
 	Wait   time.Duration // how long to wait while another machine uses the lock; 0: until ctx ends
 
-	// Entry says that the change needs only the newest entry, and not its content. See Arrivals.
+	// Entry says that the change, such as a rename, needs only the newest version's attributes, and not its content.
+	// See Arrivals.
 	Entry bool
 	// Removes, together with Entry, says that the paths will be deleted. RemoteFiles.RemoveRemote may then be called
 	// for a file that is only expected.
@@ -95,7 +96,8 @@ type PathLock interface {
 	// Guaranteed reports whether all other machines are excluded: the cluster has granted the lock, or has no other
 	// member.
 	Guaranteed() bool
-	// Release releases the lock once the changes under it are published. It returns at once.
+	// Release returns at once, and the lock is released when the changes under it are published, or after a timeout.
+	// mountlock/release.go lists the steps.
 	Release()
 }
 

@@ -33,15 +33,17 @@ type handle struct {
 	since  time.Time
 	cached bool // the kernel has kept its pages at the open
 
-	inode    uint64        // the kernel's inode that it belongs to; guarded by the mutex of n
-	sections []*writeState // the programs' locks under which it began a rewrite; guarded by n.rewrite.mu
+	inode uint64 // the kernel's inode that it belongs to; guarded by the mutex of n
+	// sections has the programs' locks that applied when it was opened with O_TRUNC. n.rewrite.mu guards it.
+	sections []*writeState
 
 	readAt   atomic.Int64 // when it last read from disk, in ns since 1970
 	readUpTo atomic.Int64
 	locks    atomic.Bool // a lock was asked for through it
 	unlocked atomic.Bool // the close of another descriptor has ended its lock, and it has not locked or unlocked since
 	blank    atomic.Bool // it has created the file, and has not written yet
-	wrote    atomic.Bool // it has written since its last flush
+	// wrote says that it has written since one of its descriptors was last closed.
+	wrote    atomic.Bool
 	rewrites atomic.Bool // it was opened with O_TRUNC, and that rewrite is not over
 	failed   atomic.Bool // its last change could not truncate the file
 }
@@ -112,6 +114,10 @@ func versionOf(st *unix.Statx_t) version {
 }
 
 // Open implements fuse.RawFileSystem. The kernel has checked that the program may open the file.
+//
+// An open normally takes no hold (the cluster's lock), even for writing: the first write does, in node.write. Only an
+// open with O_TRUNC takes one (beginRewrite), and an open that needs no content takes one for a moment if a large
+// version is still arriving (awaitArriving). The kernel sends the creation of a file to Create instead.
 func (s *server) Open(cancel <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.Status {
 	for ctx := request(cancel, &in.InHeader); ; {
 		if err := s.node(in.NodeId).open(ctx, in.NodeId, in.Flags, out); !s.retriesAfterOutage(ctx, err) {
@@ -394,7 +400,8 @@ func (s *server) Flush(cancel <-chan struct{}, in *fuse.FlushIn) fuse.Status {
 	return s.answer(in.NodeId, errors.Join(n.finishRewritesUnder(ctx), n.sendNames(ctx)))
 }
 
-// publish lets the replica send what was written so far.
+// publish closes the idle descriptor for writes, and tells the replica to scan the file, so that what was written so
+// far can be sent. It does not wait, and releases no lock.
 func (n *node) publish() {
 	if !n.closeWriter() {
 		return
@@ -441,7 +448,8 @@ func (n *node) sync(request *fuse.Context) error {
 	return nil
 }
 
-// send waits for Folder.Sync of paths, or for Section.Sync under a program's lock.
+// send waits until paths have reached the peers that fsync waits for. sections has the programs' locks under which they
+// were changed, whose loss makes it fail.
 func (m *Mount) send(ctx context.Context, sections []*writeState, paths ...string) error {
 	ctx = incidents.With(ctx, m.o.Incidents)
 	for some := range slices.Chunk(paths, syncBatchSize) {
@@ -493,7 +501,7 @@ func splice(f *file, offset int64, size int) fuse.ReadResult {
 	return &spliced{fuse.ReadResultFd(uintptr(f.ref), offset, size), f, offset}
 }
 
-// Seekable tells go-fuse where the bytes are.
+// Seekable tells go-fuse the descriptor and the range to splice from.
 func (s *spliced) Seekable() (fd uintptr, offset int64, size int) {
 	return uintptr(s.f.ref), s.offset, s.Size()
 }

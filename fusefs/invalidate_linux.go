@@ -59,11 +59,12 @@ type invalidator struct {
 
 // A kernelDirCache is what the kernel caches of a directory. The invalidator's mutex guards it.
 type kernelDirCache struct {
-	watch     int32                    // 0: it is not watched, and nothing is cached
-	absent    map[string]bool          // names that the kernel has cached as missing
-	made      map[string]time.Time     // names just created in the mount; the kernel may lack the reply
-	files     map[string]pendingCreate // those of them that are files
-	changed   map[string]bool          // names to invalidate
+	watch  int32                // 0: it is not watched, and nothing is cached
+	absent map[string]bool      // names that the kernel has cached as missing
+	made   map[string]time.Time // names just created in the mount; the kernel may lack the reply
+	// files has the names in made that are regular files.
+	files     map[string]pendingCreate
+	changed   map[string]bool // names to invalidate
 	notifying bool
 	shared    time.Time // when a peer last changed something in it
 }
@@ -171,8 +172,8 @@ func (n *node) cacheable(st *unix.Statx_t) bool {
 	return st.Nlink == 1 && !isRemote(st) && st.Mask&statxExpected == 0
 }
 
-// keepEntry sets the timeouts in out, so that the kernel caches the name of n, and st if that is safe. The parent
-// directory must be watched.
+// keepEntry sets the timeouts in out, so that the kernel caches the name of n, and the attributes st if that is safe.
+// The parent directory must be watched.
 func (n *node) keepEntry(out *fuse.EntryOut, st *unix.Statx_t) {
 	if isRemote(st) {
 		return
@@ -392,7 +393,7 @@ func (e *invalidator) later(f func()) {
 	e.start(f)
 }
 
-// start is later for a caller that holds the mutex.
+// start runs f, which sends an invalidation, in its own goroutine. The caller holds the mutex.
 func (e *invalidator) start(f func()) {
 	if e.closed {
 		return

@@ -22,22 +22,26 @@ import (
 // Once a program has write-locked any part of the file or changed it, the hold stays exclusive until the last lock
 // ends. Programs that share memory through a file begin like that, and two machines cannot share memory.
 
-// declareAfter is the minimum age at which a lock is declared. A random delay is added, because declaring sends waiting
-// machines to the end of the queue, and a program whose locks all last just that long would always come first.
+// declareAfter is how long a program's lock must last before it is declared: entered in the cluster's lock table with
+// its user and program. Declaring a lock sends the machines that wait for it to the end of the queue. So a program
+// whose locks each last just long enough to be declared would always get ahead of them. A random delay of up to the
+// same length is added to prevent that.
 const declareAfter = 150 * time.Millisecond
 
 // publishedLock is the part of a writeState that tracks whether the programs' locks on the file have been declared,
 // that is, shown to the other machines with their user and program. writeState.mu guards it.
 type publishedLock struct {
-	timer     *time.Timer
-	pending   bool   // the timer runs, or declare does
-	pid       uint32 // of the lock that was declared under the current hold
-	known     bool   // a lock was declared under the current hold
-	exclusive bool   // the locks are not to be shared
+	timer   *time.Timer
+	pending bool // the timer runs, or declare does
+	// pid is the process whose lock was last shown to the other machines.
+	pid uint32
+	// known says that a lock was shown to them since the file's cluster lock was last replaced.
+	known     bool
+	exclusive bool // the locks are not to be shared
 }
 
-// noteLocks schedules declare if the other machines have yet to be shown the file's locks. It is called whenever they
-// or their hold change.
+// noteLocks starts the timer that shows the programs' locks on the file to the other machines, unless that has been
+// done. It is called whenever those locks, or the cluster's lock under them, change.
 func (w *writeState) noteLocks(held rangeLocks) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -55,7 +59,7 @@ func (w *writeState) noteLocks(held rangeLocks) {
 	d.timer = time.AfterFunc(declareAfter+rand.N(declareAfter), w.declare)
 }
 
-// reviewLocks calls noteLocks with the file's current locks, if programs hold them under w.
+// reviewLocks checks again whether the programs' locks under w have yet to be shown to the other machines.
 func (w *writeState) reviewLocks() {
 	k := &w.n.locks
 	k.mu.Lock()
@@ -65,7 +69,8 @@ func (w *writeState) reviewLocks() {
 	}
 }
 
-// noteChange is called before the file is changed under w.
+// noteChange is called before the file is changed under w. If a program has locked the file, the cluster's lock then
+// stays exclusive.
 func (w *writeState) noteChange() {
 	if w.n.locks.claim.Load() == w {
 		w.mu.Lock()
@@ -74,7 +79,7 @@ func (w *writeState) noteChange() {
 	}
 }
 
-// stopDeclaring is called when w ends.
+// stopDeclaring stops the timer that would show the file's locks to the other machines. It is called when w ends.
 func (w *writeState) stopDeclaring() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -100,8 +105,9 @@ func (w *writeState) declare() {
 	w.reviewLocks()
 }
 
-// declareAs declares or shares l, and returns the hold that is in use afterwards. done is false if the declaration must
-// be retried.
+// declareAs shows the program's lock l to the other machines. If the file is only read-locked, it replaces hold by a
+// lock that they can share. It returns the cluster's lock that is in use afterwards. done is false if the call must be
+// retried.
 func (w *writeState) declareAs(hold Section, l rangeLock) (now PathLock, done bool) {
 	owner := l.String()
 	if !w.isExclusive() && !w.n.isWALDatabase() {
@@ -129,7 +135,8 @@ func (w *writeState) isExclusive() bool {
 	return w.declared.exclusive
 }
 
-// share replaces the hold old by shared, unless the file is about to be changed, or has been.
+// share replaces the cluster's lock old by shared, which other machines can hold too, and reports whether it did. If
+// the file is about to be changed, or has been, it releases shared instead.
 func (w *writeState) share(old, shared PathLock) bool {
 	n := w.n
 	ctx, cancel := context.WithTimeout(context.Background(), declareAfter)

@@ -37,8 +37,8 @@ const (
 	releaseWait = 25 * time.Millisecond
 )
 
-// locks are those that programs of this machine have on a file. While there is one, the file is locked for the whole
-// cluster: exclusively, or shared with other machines (see lockinfo_linux.go).
+// locks has the flock and fcntl locks that programs of this machine have on a file. While there is one, the file is
+// locked for the whole cluster: exclusively, or shared with other machines (see lockinfo_linux.go).
 type locks struct {
 	claim   atomic.Pointer[writeState] // the cluster's lock; nil while held is empty
 	showing sync.Mutex                 // held while the kernel's cache is invalidated for a new lock
@@ -117,7 +117,8 @@ func (s *server) setLock(request *fuse.Context, in *fuse.LkIn, wait bool) fuse.S
 	}
 }
 
-// lockAndConfirmOthers takes l, after it has confirmed the process's locks that were granted without a majority.
+// lockAndConfirmOthers takes l. It first asks the cluster for the process's other locks that were granted without a
+// majority.
 func (n *node) lockAndConfirmOthers(ctx context.Context, l rangeLock, claim Claim, wait bool) error {
 	unconfirmed := n.confirmOtherLocks(ctx, l.pid, claim)
 	if unconfirmed != nil && !lacksMajority(unconfirmed) {
@@ -186,8 +187,8 @@ func (n *node) lock(ctx context.Context, l rangeLock, claim Claim, wait bool) er
 	}
 }
 
-// attempt takes the cluster's lock, and then l. If a local lock conflicts, it returns that lock and a channel, as
-// tryLock does.
+// attempt takes the cluster's lock, and then l. If a local lock conflicts, it returns that lock, and a channel that is
+// closed when the file's local locks change.
 func (n *node) attempt(ctx context.Context, l rangeLock, claim Claim, wait bool) (*rangeLock, <-chan struct{}, error) {
 	for {
 		if l.exclusive && n.isShared() { // the other machines are disturbed only if the lock can be had here
@@ -223,7 +224,8 @@ func (n *node) attempt(ctx context.Context, l rangeLock, claim Claim, wait bool)
 	}
 }
 
-// blockerOf is tryLock without taking the lock.
+// blockerOf returns a local lock that conflicts with l, and a channel that is closed when the file's local locks
+// change. Both are nil if there is no conflict.
 func (n *node) blockerOf(l rangeLock) (blocker *rangeLock, changed <-chan struct{}) {
 	k := &n.locks
 	k.mu.Lock()
@@ -242,9 +244,10 @@ func (k *locks) nextChange() <-chan struct{} {
 	return k.changed
 }
 
-// beginLock adds a user to the file's writeState for a program's lock. The first lock under a new hold invalidates the
-// kernel's cache, because another machine may have changed this file and others. That must come after begin has
-// returned, because the kernel first writes back dirty mapped pages, and those writes call begin too.
+// beginLock takes or reuses the cluster's lock of the file for a program's lock. The caller must end that use. The
+// first program's lock under a new cluster lock invalidates the kernel's cache, because another machine may have
+// changed this file and others. That must come after begin has returned, because the kernel first writes back dirty
+// mapped pages, and those writes call begin too.
 func (n *node) beginLock(ctx context.Context, guaranteed bool, c Claim) (*writeState, error) {
 	w, err := n.begin(ctx, need{guaranteed: guaranteed, exclusive: !c.Shared}, func() (PathLock, string, error) {
 		if p, err := n.path(); n.m.o.ReadOnly || err == nil && isStatePath(p) {

@@ -103,7 +103,7 @@ func (m *Mount) hasLostLock(thread uint32) bool {
 	return slices.ContainsFunc(f.list, related)
 }
 
-// hasFileOpen reports whether the process has a descriptor in that mount.
+// hasFileOpen reports whether the process still has a descriptor in the earlier mount in which it had a lock.
 func (l formerLocker) hasFileOpen() bool {
 	links, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", l.pid))
 	return slices.ContainsFunc(links, func(link string) bool {

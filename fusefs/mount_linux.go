@@ -40,19 +40,21 @@ type Mount struct {
 
 	closing sync.RWMutex // guards root against the folder's calls, which may come after the end
 
-	nodes       table
-	handles     handles
-	listings    listings
-	stale       staleNames
-	deferred    deferred
-	dirLocks    dirLocks
-	stable      stableAttrs
-	lockers     lockers
-	former      formerLockers
-	unsynced    unsynced
-	keeping     nodeSet // nodes that show an old version to some readers
-	rewriting   nodeSet // nodes with a rewrite
-	flushed     nodeSet // those of them that may just have been closed
+	nodes    table
+	handles  handles
+	listings listings
+	stale    staleNames
+	deferred deferred
+	dirLocks dirLocks
+	stable   stableAttrs
+	lockers  lockers
+	former   formerLockers
+	unsynced unsynced
+	keeping  nodeSet // nodes that show an old version to some readers
+	// rewriting has the nodes that were opened with O_TRUNC, and whose new content may not be sent yet.
+	rewriting nodeSet
+	// flushed has the nodes in rewriting whose last descriptor may just have been closed.
+	flushed     nodeSet
 	marks       lockMarks
 	edits       atomic.Uint64 // how often a node has switched to a peer's edit
 	following   atomic.Bool   // followRenames is about to run

@@ -55,8 +55,8 @@ func (n *node) add(ctx *fuse.Context, name string, dir bool, do func(d directory
 	return n.withDirAt(path.Dir(p), do)
 }
 
-// admit is called before a name is created. It fails if a remote file has the name, or if the program has lost a lock.
-// Otherwise it adds the path to the program's sections.
+// admit is called before a name is created. It fails if a file that is not downloaded has the name, or if the program
+// has lost a lock. Otherwise it records the path as changed under the program's locks.
 func (d directory) admit(ctx *fuse.Context, name string) error {
 	if d.m.remoteAt(d.pathOf(name)) != nil {
 		return unix.EEXIST
@@ -249,7 +249,7 @@ func (s *server) Tmpfile(cancel <-chan struct{}, in *fuse.CreateIn, out *fuse.Cr
 			n := s.nodes.addRef(s.Mount, identityOf(st), s.numberOf(st), nil, "")
 			n.removed.Store(true)
 			n.describe(&out.EntryOut, st)
-			out.Nlink = 1 // the kernel takes one away
+			out.Nlink = 1 // the kernel subtracts one link for O_TMPFILE
 			return n
 		})
 		return err

@@ -70,7 +70,7 @@ type node struct {
 	known   atomic.Bool // the kernel may have its attributes; set before they are read
 	paged   atomic.Bool // it is open, and the kernel may have pages of it
 	lost    atomic.Bool // it was used under a lock that was lost: see fence_linux.go
-	removed atomic.Bool // a program has taken its name in this mount, or created it without one
+	removed atomic.Bool // a program has removed its name in this mount, or created it without one
 	awaited atomic.Bool // a program has waited for its expected version
 	dirty   atomic.Bool // it was written to since its last fsync
 	ranged  atomic.Bool // a process has locked it by fcntl
@@ -129,7 +129,7 @@ func (t *table) find(is identity) *node {
 	return nil
 }
 
-// nodeOf is find for a caller that does not hold the mutex.
+// nodeOf returns the node of an identity, or nil. It takes the table's mutex.
 func (t *table) nodeOf(is identity) *node {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -164,7 +164,7 @@ func (t *table) vacate(is identity, n *node) {
 	}
 }
 
-// detach is unlist for a caller that does not hold the mutex. It returns where n was last seen.
+// detach makes later lookups find another node than n, and returns where n was last seen. It takes the table's mutex.
 func (t *table) detach(n *node) (parent *node, name string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -240,8 +240,8 @@ func (n *node) lastSeen() (is identity, parent *node, name string) {
 	return n.is, n.parent, n.name
 }
 
-// become changes the identity of n, and reports whether it could. It fails if another machine has the identity, or if
-// the kernel has forgotten n meanwhile, because a lookup must not find a dead node. The caller holds n.mu.
+// become changes the identity of n, and reports whether it could. It fails if another node has the identity, or if the
+// kernel has forgotten n meanwhile, because a lookup must not find a dead node. The caller holds n.mu.
 func (n *node) become(is identity) bool {
 	t := &n.m.nodes
 	t.mu.Lock()

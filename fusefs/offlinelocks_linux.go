@@ -18,7 +18,8 @@ import (
 
 func lacksMajority(err error) bool { return errors.Is(err, ErrCutOff) || err == errLockExpired }
 
-// beginLocalLock is beginLock for an exclusive lock that the cluster cannot grant.
+// beginLocalLock grants a program an exclusive lock on this machine alone, while no majority is reachable. That is
+// allowed for a new file that no peer has, and for the locks of an SQLite reader. Otherwise the error is ErrCutOff.
 func (n *node) beginLocalLock(ctx context.Context, l rangeLock, c Claim) (*writeState, error) {
 	reads := n.isLockOfWALReader(l)
 	if !reads && n.created.Load() == nil {
@@ -49,7 +50,7 @@ func (n *node) beginLocalLock(ctx context.Context, l rangeLock, c Claim) (*write
 // keepPrivate keeps a new file from the peers until the cluster has granted its lock, or hold has ended.
 func (w *writeState) keepPrivate(hold PathLock) error {
 	local, ok := hold.(Section)
-	if !ok || hold.Guaranteed() { // it has expired
+	if !ok || hold.Guaranteed() { // the cluster has granted this lock, and it has expired
 		return ErrCutOff
 	}
 	if err := local.KeepPrivate(*w.n.created.Load()); err != nil {

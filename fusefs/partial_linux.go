@@ -27,14 +27,17 @@ import (
 // A download is a version of a file that is being fetched.
 type download struct {
 	PartialFile
-	stat    unix.Statx_t
-	failed  atomic.Bool // a read has failed, and no edit has followed
-	emptied bool        // the mount truncates the file, so it becomes whatever is put on disk
+	stat   unix.Statx_t
+	failed atomic.Bool // a read has failed, and no edit has followed
+	// emptied says that the mount truncates the file, so its handles may switch to whatever file is put on disk.
+	emptied bool
 
 	changed atomic.Pointer[unix.Statx_t] // stat with the metadata that a program has set since, or nil
 
-	arrivesAt string // the path of an expected version (partialread_linux.go); "": it was asked for
-	placed    bool   // that version is on disk; guarded by the mutex of the node
+	// arrivesAt is the path of a peer's new version that was already arriving (partialread_linux.go). It is "" for a
+	// download on demand.
+	arrivesAt string
+	placed    bool // that version is on disk; guarded by the mutex of the node
 }
 
 // shown returns the attributes that programs see during the download.
@@ -203,7 +206,8 @@ func (n *node) openRemote(request *fuse.Context, flags uint32, out *fuse.OpenOut
 	return n.addHandle(request, flags, version{}, out), nil
 }
 
-// beginPostponed starts the postponed download of f. It does nothing if n has switched to another file meanwhile.
+// beginPostponed starts the download of f, which was opened without fetching anything. It does nothing if n has
+// switched to another file meanwhile.
 func (n *node) beginPostponed(request *fuse.Context, f *file) error {
 	d, err := n.fetchAhead(request)
 	if err != nil {
@@ -231,7 +235,7 @@ func (n *node) beginPostponed(request *fuse.Context, f *file) error {
 	return err
 }
 
-// emptyPostponed replaces an open remote file by an empty one, without downloading it. The caller has the hold.
+// emptyPostponed replaces an open file that is not downloaded by an empty one. The caller has the cluster's lock.
 func (n *node) emptyPostponed(path string) error {
 	if was, err := n.giveUpDownload(); !was || err != nil {
 		return err
@@ -352,7 +356,8 @@ func addHole(c PartialFile, dest []byte, off int64, done int) int {
 	return end
 }
 
-// seekPartial is Lseek for a download: which holes it has is not known yet.
+// seekPartial answers SEEK_DATA and SEEK_HOLE for a file that is being downloaded. Its holes are not known yet, so it
+// treats all of it as data.
 func seekPartial(c PartialFile, off uint64, whence uint32) (uint64, error) {
 	switch size := uint64(c.Size()); {
 	case off >= size:

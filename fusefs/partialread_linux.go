@@ -28,8 +28,8 @@ func (m *Mount) IsOpen(path string) bool {
 	return n != nil && n.isOpen()
 }
 
-// holdEntry is hold for a change that needs no content. If the newest version is still being transferred, n becomes the
-// node of that remote file.
+// holdEntry takes the cluster's lock of n for a change that needs no content, and returns its path. If the newest
+// version is still being transferred, n then stands for that version, as a file that is not downloaded.
 func (n *node) holdEntry(ctx context.Context, c Claim) (PathLock, string, error) {
 	c.Shallow = n.isDir()
 	c.Entry = n.kind == unix.S_IFREG && (n.isRemote() || !n.isOpen())
@@ -110,7 +110,8 @@ func (n *node) readsArriving() bool {
 	return n.file != nil && n.file.download != nil && n.file.download.arrivesAt != ""
 }
 
-// openArriving opens the expected version of a file before all of it is there. It returns nil if it has waited for it.
+// openArriving opens a peer's version of a file while it is still being transferred. It returns a nil handle and no
+// error if it has waited for the whole transfer instead.
 func (n *node) openArriving(request *fuse.Context, p string, flags uint32, out *fuse.OpenOut) (*handle, error) {
 	ctx, cancel := withLazyTimeout(request, downloadTimeout)
 	defer cancel()

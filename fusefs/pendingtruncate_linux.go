@@ -91,8 +91,8 @@ func (s truncateFlusher) SetLkw(cancel <-chan struct{}, in *fuse.LkIn) fuse.Stat
 	return s.locking(cancel, in, s.server.SetLkw)
 }
 
-// locking wraps the lock request set. It finishes the rewrites under a lock before the unlock, and shows the newest
-// versions to a process that has got a lock.
+// locking runs set, which handles a lock request. Before an unlock, it lets the replica send the files that were opened
+// with O_TRUNC under the lock. After a lock, it shows the newest versions to the process.
 func (s truncateFlusher) locking(cancel <-chan struct{}, in *fuse.LkIn, set func(<-chan struct{}, *fuse.LkIn) fuse.Status) fuse.Status {
 	h, ctx := s.handles.get(in.Fh), request(cancel, &in.InHeader)
 	if h == nil {

@@ -6,32 +6,35 @@ import (
 	"time"
 )
 
-// A Section is a PathLock that can carry a program's flock or fcntl lock. A file that no other machine knows of gets a
-// plain PathLock instead.
+// A Section is a PathLock that can carry a program's flock or fcntl lock. A file that needs no lock of the cluster,
+// such as a deleted one, gets a plain PathLock instead.
 //
-// A Section fences the program's changes: if the lock is lost and another machine changes the files, the changes that
+// A Section tracks the program's changes: if the lock is lost and another machine changes the files, the changes that
 // no peer has received become conflict copies. A Section that is neither Valid nor Lost has expired, and becomes valid
 // again if no other machine uses the lock meanwhile. It may be released more than once.
 type Section interface {
 	PathLock
 	// Locked is called when a program has locked the file under the hold.
 	Locked()
-	// Add is called before each change that the program makes.
+	// Add is called with the paths of each change, before the program makes it. It fails if the lock is lost.
 	Add(paths []string) error
-	// Sync is Folder.Sync for added paths. It fails if a lost lock could still turn the changes into conflict copies.
+	// Sync returns when paths that were changed under the lock have reached the nodes that fsync has to wait for. It
+	// fails if a lost lock could still turn the changes into conflict copies.
 	Sync(ctx context.Context, paths []string) error
 
 	// Declare shows the lock to the other machines when it has lasted a moment. It does not wait. owner is the user,
 	// OwnerSeparator, and the program.
 	Declare(owner string, since time.Time)
-	// Share is Declare for a read lock. It returns a shared PathLock to replace this one, or nil to keep this one.
+	// Share shows a read lock to the other machines, and lets them hold it too. It returns a shared PathLock to replace
+	// this one, or nil to keep this one.
 	Share(owner string, since time.Time) PathLock
 	// Shared reports whether programs on other machines may hold the lock, too. Then the hold allows no change.
 	Shared() bool
 
 	// Lost reports whether the hold has ended for good.
 	Lost() bool
-	// AwaitRegain returns when the hold is valid or lost, or when neither is to be expected soon.
+	// AwaitRegain waits for an expired lock to be reacquired. It returns when the lock is valid or lost, or when
+	// neither is to be expected soon.
 	AwaitRegain(ctx context.Context)
 	// Withhold is called before the locked file is changed while the lock has expired. The change is not sent until the
 	// lock is reacquired, or its loss is resolved.

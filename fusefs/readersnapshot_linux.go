@@ -29,11 +29,15 @@ const (
 	nodeBits = 44
 	nodeMask = 1<<nodeBits - 1
 
-	keepIdle    = time.Minute            // how long a reader keeps its version without reading from disk
-	keepBriefly = time.Second            // how long one does that may have opened the file before the edit
-	minKeepTime = 20 * time.Millisecond  // Settle ends such a brief keeping after this time
-	clockError  = 100 * time.Millisecond // by which the clocks of two machines are expected to differ at most
-	readAhead   = 128 << 10              // bytes that the kernel may read before a program does
+	// keepIdle is how long a reader keeps the version before a peer's edit without reading from disk.
+	keepIdle = time.Minute
+	// keepBriefly is how long a reader keeps that version if it may have opened the file before the edit.
+	keepBriefly = time.Second
+	// minKeepTime is how long a reader keeps the version before an edit at least, before Settle shows it the edit.
+	minKeepTime = 20 * time.Millisecond
+	// clockError is the most by which the clocks of two machines are expected to differ.
+	clockError = 100 * time.Millisecond
+	readAhead  = 128 << 10 // bytes that the kernel may read before a program does
 
 	// The first open within recentEdit of an edit waits until its invalidations are sent, for at most maxSettleTime.
 	recentEdit    = time.Second
@@ -43,14 +47,16 @@ const (
 // A period bounds the time at which a peer finished an edit. It is zero if the content has not changed.
 type period struct{ from, until time.Time }
 
-// inodes are the kernel's inodes of a node.
+// inodes tracks the kernel's inodes of a node. A node gets a new one when readers keep the old version after a peer's
+// edit.
 type inodes struct {
 	count   atomic.Uint64  // how many earlier inodes the node has had
 	edited  atomic.Int64   // when a peer's edit came, in ns since 1970; 0: an open has refreshed the kernel's size since
 	keeping []*keptVersion // guarded by the mutex of the node
 }
 
-// A keptVersion is an old version that an earlier inode shows.
+// A keptVersion is the content of a file before a peer's edit, which its readers still see through an earlier kernel
+// inode.
 type keptVersion struct {
 	inode uint64
 	file  *file
@@ -87,8 +93,8 @@ func (k *keptVersion) until(h *handle) (until time.Time, brief bool) {
 	return k.since.Add(keepBriefly), true
 }
 
-// wanted returns the longest time for which a handle still keeps k, and whether all keep it only briefly. The caller
-// holds n.mu.
+// wanted returns how much longer any handle needs the old version k. brief says that each of those handles may have
+// been opened before the edit, and so keeps k only for keepBriefly. The caller holds n.mu.
 func (n *node) wanted(k *keptVersion) (left time.Duration, brief bool) {
 	brief = true
 	for _, h := range n.handles {
@@ -161,15 +167,15 @@ func (n *node) endKept(ends func(*keptVersion) bool) {
 	}
 }
 
-// endKeptIf is endKept for a caller that does not hold the mutex.
+// endKeptIf drops the old versions that readers keep, if ends returns true for them. It takes n.mu.
 func (n *node) endKeptIf(ends func(*keptVersion) bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.endKept(ends)
 }
 
-// followAppends drops the last kept version if the edit has only appended to it. Its readers cannot get a mixture, and
-// may be waiting for the new lines of a log.
+// followAppends shows a peer's edit to the readers that keep the version before it, if the edit has only appended. They
+// cannot get a mixture then, and may be waiting for the new lines of a log.
 func (n *node) followAppends() {
 	n.mu.Lock()
 	if len(n.inodes.keeping) == 0 || n.file == nil {
@@ -247,7 +253,8 @@ func (h *handle) inodeNow() uint64 {
 	return h.inode
 }
 
-// invalidateEarlier is invalidate for the earlier inodes that are open, and show the current file.
+// invalidateEarlier drops the kernel's cache of the node's earlier kernel inodes that are open, and show the current
+// file. It drops the pages from the offset from on, or only the attributes if from is negative.
 func (n *node) invalidateEarlier(from int64) {
 	if n.inodes.count.Load() == 0 {
 		return
@@ -325,7 +332,8 @@ func (n *node) describeEarlier(inode uint64, out *fuse.AttrOut) {
 	}
 }
 
-// acquireFileAs is acquireFile for the content that one kernel inode shows. old reports that this is a kept version.
+// acquireFileAs returns the file whose content one kernel inode of n shows. old reports that this is a version before a
+// peer's edit, which readers keep. The caller must release the file.
 func (n *node) acquireFileAs(inode uint64) (f *file, old bool, err error) {
 	f, err = n.acquireFile()
 	if inode == n.inode() { // checked afterwards, because the count changes before the file does

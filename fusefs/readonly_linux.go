@@ -193,7 +193,8 @@ const (
 	plainACL                     = aclHeader + 3*aclEntry
 )
 
-// intendedACL is intendedMode for an ACL. That is how cp -p and sed -i copy a mode.
+// intendedACL restores the write bits in an ACL that a process has copied from a file which was shown as read-only
+// because another machine had locked it. cp -p and sed -i copy a mode as an ACL.
 func (m *Mount) intendedACL(thread uint32, acl []byte) []byte {
 	if len(acl) != plainACL {
 		return acl

@@ -33,7 +33,8 @@ type RemoteFiles interface {
 	Exchange(ctx context.Context, a, b, via string) error
 	// SetRemoteAttrs sets the permission bits and the mtime, where they are not nil. It reports whether it could.
 	SetRemoteAttrs(path string, mode *uint32, mtime *int64) bool
-	// TruncateRemote is like EmptyRemote, but keeps the first size bytes. It calls ready before it changes the disk.
+	// TruncateRemote replaces a remote file by its first size bytes on disk. It calls ready before it changes the disk.
+	// It may do nothing, and the caller then fetches the file.
 	TruncateRemote(ctx context.Context, path string, size int64, ready func() error) error
 	// WouldIgnore reports whether a synced path at or below from would be ignored after a rename.
 	WouldIgnore(from, to string) bool

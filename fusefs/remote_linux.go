@@ -22,8 +22,10 @@ import (
 // during its download, and stableattrs_linux.go hides downloads from stat.
 
 const (
-	downloadTimeout = 24 * time.Hour   // for a download; the replica ends one earlier that no peer supplies
-	moveTimeout     = 10 * time.Second // for the changes in a directory to be sent under its old name
+	// downloadTimeout limits the wait for a download. The replica ends it earlier if no peer supplies the file.
+	downloadTimeout = 24 * time.Hour
+	// moveTimeout limits a rename by the replica, which first sends the changes in a directory under its old name.
+	moveTimeout = 10 * time.Second
 )
 
 // remoteAt describes the remote file at path. It returns nil if there is no file, or if it is downloaded.
@@ -184,7 +186,8 @@ func (n *node) truncateRemote(request *fuse.Context, flags uint32, size int64) e
 	return n.m.o.Folder.EmptyRemote(p)
 }
 
-// shortenRemote truncates a remote file to size, and downloads only the bytes that remain. The caller has the hold.
+// shortenRemote truncates a file that is not downloaded to size, and downloads only the bytes that remain. The caller
+// has the cluster's lock.
 func (n *node) shortenRemote(request *fuse.Context, p string, size int64) error {
 	if !n.isRemote() {
 		return nil

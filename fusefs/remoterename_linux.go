@@ -19,11 +19,12 @@ import (
 
 // A renaming is a request to rename.
 type renaming struct {
-	m        *Mount
-	request  context.Context
-	brief    bool // see deferrable
+	m       *Mount
+	request context.Context
+	// brief marks the first attempt, which returns a transferError instead of waiting long for a download.
+	brief    bool
 	from, to string
-	via      string // a free name for an exchange; "": it is none
+	via      string // a free name for an exchange to use temporarily; "": none is needed
 }
 
 // exchangeName returns a free name for an atomic exchange of two files, or "" if the mount needs none.
@@ -104,7 +105,7 @@ func (m *Mount) hasRemote(p string) bool {
 	if m.remoteAt(p) != nil {
 		return true
 	}
-	info, err := m.root.Lstat(p) // the save of a file need not wait for the folder
+	info, err := m.root.Lstat(p) // only a directory is worth the wait for RemoteBelow
 	return err == nil && modeOf[info.Kind] == unix.S_IFDIR && m.o.Folder.RemoteBelow(p)
 }
 

@@ -80,7 +80,8 @@ func (n *node) openByName(flags int, st *unix.Statx_t) (ref safefs.Ref, err erro
 	return ref, nil
 }
 
-// stat describes a node.
+// stat fills st with the attributes of the node's file: on disk, not downloaded, or with an edit that is still
+// arriving.
 func (n *node) stat(st *unix.Statx_t) error {
 	n.mu.Lock()
 	if f := n.file; f != nil {
@@ -215,7 +216,8 @@ func maxPinned() int64 {
 	return int64(min(limit.Cur, 1<<20) / 4)
 }
 
-// staleTime is how long a file keeps a descriptor that was looked up again after ESTALE.
+// staleTime is how long a name counts as stale after a request has failed with ESTALE, and how long the lookup that
+// follows keeps the file open.
 const staleTime = time.Second
 
 // staleNames records the names for which requests have recently failed with ESTALE. The kernel retries a system call
@@ -223,7 +225,8 @@ const staleTime = time.Second
 type staleNames struct {
 	mu    sync.Mutex
 	names map[string]time.Time
-	fresh map[uint32]*node // by thread: what it has found under such a name, and has not opened yet
+	// fresh has, by thread, the node that a retried open is about to reach.
+	fresh map[uint32]*node
 }
 
 // note records that a request for name is stale, and returns ESTALE.
@@ -254,7 +257,7 @@ func (s *staleNames) found(thread uint32, n *node) {
 	s.fresh[thread] = n
 }
 
-// isRepeat reports whether a thread's open of n may be the repeated one. It is true only once.
+// isRepeat reports whether a thread's open of n may be the kernel's retry after an ESTALE. It is true only once.
 func (s *staleNames) isRepeat(thread uint32, n *node) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -73,7 +73,7 @@ type output struct {
 	timer *time.Timer
 	last  atomic.Int64 // the time of the last write, in ns after since
 	bytes atomic.Int64
-	wake  atomic.Pointer[func()] // see Users.Rewrites
+	wake  atomic.Pointer[func()] // tells the replica that it may read the file (Users.Rewrites)
 }
 
 // left returns how much longer the output is kept from the peers.
@@ -142,7 +142,7 @@ func (h *handle) beginRewrite(ctx *fuse.Context, flags uint32) error {
 	return nil
 }
 
-// beginChange takes the hold for emptying the file, without downloading it. flags are those of the open.
+// beginChange takes the cluster's lock for emptying the file, without downloading it. flags are those of the open.
 func (n *node) beginChange(request *fuse.Context, flags uint32) (*writeState, error) {
 	ctx, cancel, claim := n.m.waitingToWrite(request, flags)
 	defer cancel()
@@ -211,8 +211,8 @@ func (n *node) truncatePending(ctx *fuse.Context, flags uint32, always bool) err
 	return err
 }
 
-// withhold starts the output phase: it keeps a use of w, and stops the replica from reading the file. The caller holds
-// n.rewrite.mu.
+// withhold keeps a file that is being rewritten from the peers until sendOutput: it keeps the cluster's lock w, and
+// stops the replica from reading the file. The caller holds n.rewrite.mu.
 func (n *node) withhold(w *writeState) {
 	if n.rewrite.output.Load() != nil {
 		return
@@ -243,7 +243,7 @@ func (n *node) noteOutput(bytes uint32) {
 	}
 }
 
-// sendOutput ends the output phase, so that the replica sends the file.
+// sendOutput lets the replica send a file that was kept from the peers while a program was rewriting it.
 func (n *node) sendOutput() {
 	r := &n.rewrite
 	r.mu.Lock()
@@ -315,16 +315,17 @@ func (h *handle) noteFlush(thread uint32) {
 	}
 }
 
-// endFlush is called when the handle that was flushed is released, or turns out to be still in use.
+// endFlush stops other changes from waiting for the release of a rewritten file whose descriptor was just closed. It is
+// called when the handle is released, or turns out to be still in use.
 func (n *node) endFlush() {
 	if n.rewrite.flushed.Swap(0) != 0 {
 		n.m.flushed.remove(n)
 	}
 }
 
-// awaitReleases waits briefly for the rewrites that were just closed. It runs before each change, because close returns
-// before the kernel sends the release, and the program's next change must not reach the peers before the rewritten
-// file.
+// awaitReleases waits briefly for the kernel to release the files that were opened with O_TRUNC and have just been
+// closed. It runs before each change, because close returns before the kernel sends the release, and the program's next
+// change must not reach the peers before the rewritten file.
 func (m *Mount) awaitReleases() {
 	for _, n := range m.flushed.all() {
 		for time.Since(time.Unix(0, n.rewrite.flushed.Load())) < releaseLag {
@@ -334,8 +335,8 @@ func (m *Mount) awaitReleases() {
 	}
 }
 
-// finishRewritesUnder is called before a program's lock of n ends. The next holder needs the files that were opened
-// under it, also if they stay open.
+// finishRewritesUnder is called before a program's lock of n ends. It lets the replica send the files that were opened
+// with O_TRUNC under the lock, because the next holder needs them, also if they stay open.
 func (n *node) finishRewritesUnder(ctx *fuse.Context) (err error) {
 	for _, other := range n.m.rewriting.all() {
 		claim := n.locks.claim.Load()
@@ -351,7 +352,8 @@ func (n *node) finishRewritesUnder(ctx *fuse.Context) (err error) {
 	return err
 }
 
-// sendOutputOf is sendOutput for a name in the directory n.
+// sendOutputOf lets the replica send the file with a name in the directory n, if it is kept from the peers because a
+// program is rewriting it.
 func (n *node) sendOutputOf(name string) {
 	if c := n.child(name); c != nil && c.rewrite.output.Load() != nil {
 		c.sendOutput()

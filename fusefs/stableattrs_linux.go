@@ -32,12 +32,14 @@ type stableAttrs struct {
 	needed []string
 }
 
-// remoteBit is in the st_ino of a file that is not downloaded. The rest is the file's key, and is not shown.
+// remoteBit is set in the internal st_ino of a file that is not downloaded. The other bits are a hash of its name and
+// directory. Programs see another number.
 const remoteBit = 1 << 63
 
 func isRemote(st *unix.Statx_t) bool { return st.Ino&remoteBit != 0 }
 
-// describeRemote describes a file that is not downloaded. Its key does not change when a directory above it is renamed.
+// describeRemote makes up the attributes of a file that is not downloaded. Its Ino is a hash of the name and of the
+// directory's identity, so it does not change when a directory above the file is renamed.
 func describeRemote(dir identity, name string, f *RemoteFile) unix.Statx_t {
 	t := unix.NsecToTimespec(f.MTime)
 	when := unix.StatxTimestamp{Sec: int64(t.Sec), Nsec: uint32(t.Nsec)}
@@ -59,7 +61,8 @@ func nanoseconds(t unix.StatxTimestamp) int64 { return t.Sec*1e9 + int64(t.Nsec)
 // also leaves the highest bits to overlayfs.
 func hashedNumber(hash uint64) uint64 { return hash>>12 | 1<<52 }
 
-// keyOf returns the key of a file in the table, and the attributes that it shows without an entry.
+// keyOf returns the key of a file in the shownTable, and the attributes that programs see if the table has no entry for
+// it.
 func keyOf(st *unix.Statx_t) (key uint64, real shownAttrs) {
 	real = shownAttrs{
 		Number: st.Ino, Size: st.Size, Blocks: st.Blocks, MTime: nanoseconds(st.Mtime), CTime: nanoseconds(st.Ctime), Mode: uint32(st.Mode),
@@ -96,7 +99,7 @@ func (s *stableAttrs) put(st *unix.Statx_t, a shownAttrs) {
 	}
 }
 
-// saveInodes saves the table for the next mount.
+// saveInodes saves the inode numbers and times that programs have seen, for the next mount.
 func (m *Mount) saveInodes() {
 	if !m.o.Lazy || m.o.Inodes == "" {
 		return
@@ -145,8 +148,8 @@ func setStamp(stamp *unix.StatxTimestamp, ns int64) {
 	}
 }
 
-// visibly runs a system call that changes a directory. It excludes downloads and evictions meanwhile, because hideIn
-// would hide this change along with theirs.
+// visibly runs a system call that changes a directory. It excludes downloads and evictions meanwhile, because they
+// restore the directory's mtime, which would hide this change too.
 func (m *Mount) visibly(call func() error) error {
 	if m.o.Lazy {
 		m.stable.mu.RLock()
@@ -157,7 +160,7 @@ func (m *Mount) visibly(call func() error) error {
 
 // touch updates the mtime of a directory in which a file that is not downloaded was removed or renamed.
 func (d directory) touch() {
-	_ = d.m.visibly(func() error { // only the owner of the directory may
+	_ = d.m.visibly(func() error { // this fails, harmlessly, unless the daemon owns the directory
 		return d.ref.SetTimes([2]unix.Timespec{{Nsec: unix.UTIME_OMIT}, {Nsec: unix.UTIME_NOW}})
 	})
 }
@@ -190,7 +193,8 @@ func (m *Mount) identityAbove(p string) (identity, bool) {
 	return is, ok
 }
 
-// hideIn locks the mutex, and hides what changes in a directory until end is called.
+// hideIn locks the mutex until end is called. end restores the directory's mtime, and the other attributes that
+// programs see, so that a download or an eviction in between leaves no trace.
 func (s *stableAttrs) hideIn(dir safefs.Ref) (end func()) {
 	s.mu.Lock()
 	var before, after unix.Statx_t

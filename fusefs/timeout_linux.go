@@ -29,7 +29,8 @@ type lazyTimeout struct {
 	cancel func()
 }
 
-// withLazyTimeout returns a lazyTimeout that ends after a time without progress.
+// withLazyTimeout returns a context that ends after the time most without progress, or when the request's program is
+// asked to stop. Its timer is created only when a caller first waits on it.
 func withLazyTimeout(ctx context.Context, most time.Duration) (context.Context, context.CancelFunc) {
 	if _, brief := ctx.(briefContext); brief {
 		return context.WithCancel(ctx)
@@ -53,7 +54,7 @@ func (p *lazyTimeout) end() {
 	}
 }
 
-// current returns the context that is in effect.
+// current returns the context to which p passes its calls. If waits is set, it first starts the timeout.
 func (p *lazyTimeout) current(waits bool) context.Context {
 	p.mu.Lock()
 	defer p.mu.Unlock()

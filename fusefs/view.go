@@ -14,8 +14,8 @@ type View interface {
 	// MarkLocked replaces the list of what other machines have locked, which is shown as read-only: single paths, and
 	// directories with all that is below them. The directory "" is the folder.
 	MarkLocked(paths, trees []string)
-	// Refresh is called with the paths for which the answers of Arrivals have changed, other than by the version's
-	// arrival. It does not block.
+	// Refresh is called with the paths at which a peer's version is newly expected, has changed, or will not arrive.
+	// The mount invalidates the kernel's cache of them. It does not block.
 	Refresh(paths []string)
 	Editor
 	Cache
@@ -27,8 +27,8 @@ type Editor interface {
 	// Edit is called before the file at temp replaces the one at path, as its next content, or as the same content
 	// under a new name. The caller must call done right after the swap, and say whether it has happened.
 	Edit(path, temp string) (done func(swapped bool))
-	// CutOff is called when the file at path has become the conflict copy of a lost lock. Programs that have it open
-	// would take it for the file that has its old name, so they get errors from now on.
+	// CutOff is called when the file at path has become a conflict copy, because a program's lock on it was lost.
+	// Programs that have it open would take it for the file that has its old name, so they get errors from now on.
 	CutOff(path string)
 	// EditMade is Edit for a peer's next content, which was finished between from and until. That distinguishes the
 	// programs which had the file open before the edit from those which opened it while the edit was on its way.
@@ -41,7 +41,8 @@ type Editor interface {
 
 // Cache is the part of a View that hides downloads and evictions from programs. Its methods never call the folder.
 type Cache interface {
-	// Download is called before a file that is not downloaded is put on disk. done has to follow at once.
+	// Download is called just before a downloaded file is moved to its path. The caller must call done right
+	// afterwards, and say whether the file is in place.
 	Download(path string) (done func(placed bool))
 	// Evict calls evict, which takes the file off the disk, unless a program needs the file. Both report whether it is
 	// gone.

@@ -25,7 +25,8 @@ import (
 //   - begin adds a user: a running change, or the programs' locks. The first user acquires the hold, and later users
 //     replace it if it has become invalid or is too weak. node.acquiring lets only one of them do so at a time.
 //   - end removes a user. Without users, the hold lingers for a moment, in case another write follows.
-//   - endIfIdle closes the descriptor for writes, and releases the hold. The replica then publishes the file.
+//   - endIfIdle closes the descriptor for writes, and calls Release. The replica keeps the lock until it has published
+//     the file, or a timeout has passed (mountlock/release.go).
 //
 // A hold is for a path, so the path is checked again after the hold is acquired (Mount.hold).
 
@@ -45,12 +46,14 @@ type writeState struct {
 	users  int // changes that are under way, and locks of programs; guarded by the mutex of n
 	linger *time.Timer
 
-	private atomic.Bool // see keepPrivate
+	// private says that the file is new, was locked without a majority, and is kept from the peers (keepPrivate).
+	private atomic.Bool
 
-	mu    sync.Mutex
-	hold  PathLock
-	path  string // the path that hold is for; "" for a deleted file
-	shown bool   // a program has locked the file under hold, and the kernel has no older pages
+	mu   sync.Mutex
+	hold PathLock
+	path string // the path that hold is for; "" for a deleted file
+	// shown says that a program has locked the file under hold, and that the kernel's older pages were dropped.
+	shown bool
 	fenced
 	declared publishedLock
 }
@@ -157,13 +160,15 @@ func lockWaitContext(request context.Context, wait time.Duration) (context.Conte
 	return ctx, cancel, claim
 }
 
-// limits returns the claim of lockWaitContext, and the timeout after which a wait without progress fails.
+// limits returns the claim for a change that waits up to wait while another machine uses the lock, and the timeout
+// after which any wait without progress fails.
 func limits(wait time.Duration) (c Claim, most time.Duration) {
 	return Claim{Wait: max(wait, time.Nanosecond)}, max(wait, absentWait)
 }
 
-// waitingToWrite is lockWaitContext for a write through a file that is open with flags. O_NONBLOCK shortens the wait
-// for a lock that is in use. It does not shorten the wait for a slow machine, because Go sets that flag on every file.
+// waitingToWrite returns the context and the claim with which a write waits for the cluster's lock. flags are those
+// that the file is open with. O_NONBLOCK shortens the wait for a lock that is in use. It does not shorten the wait for
+// a slow machine, because Go sets that flag on every file.
 func (m *Mount) waitingToWrite(request context.Context, flags uint32) (context.Context, context.CancelFunc, Claim) {
 	if flags&unix.O_NONBLOCK == 0 {
 		return lockWaitContext(request, m.o.WriteWait)
@@ -182,8 +187,8 @@ func (d need) metBy(hold PathLock) bool {
 	return (!d.guaranteed || hold.Guaranteed()) && !(d.exclusive && isShared(hold))
 }
 
-// begin adds a user to the file's writeState. It calls acquire unless there is a valid hold that meets d. On success,
-// the caller must call end.
+// begin makes sure that the file has the cluster's lock, and counts the caller as a user of it. It calls acquire unless
+// there is a valid lock that meets d. On success, the caller must call end.
 func (n *node) begin(ctx context.Context, d need, acquire func() (PathLock, string, error)) (*writeState, error) {
 	if err := n.acquiring.lock(ctx); err != nil {
 		return nil, err
@@ -227,7 +232,8 @@ func (n *node) begin(ctx context.Context, d need, acquire func() (PathLock, stri
 	return w, err
 }
 
-// replace switches to another hold. same says that no other machine can have changed the file in between.
+// replace switches w to another lock of the cluster, and releases the old one. same says that no other machine can have
+// changed the file in between.
 func (w *writeState) replace(hold PathLock, path string, same bool) {
 	w.mu.Lock()
 	old := w.hold
@@ -242,8 +248,8 @@ func (w *writeState) replace(hold PathLock, path string, same bool) {
 	w.reviewLocks()
 }
 
-// adoptLock keeps the hold under which a file was created for its first writes. It releases the hold if the file
-// already has one, or is acquiring one.
+// adoptLock keeps the cluster's lock under which a file was created for its first writes. It releases that lock if the
+// file already has one, or is acquiring one.
 func (n *node) adoptLock(hold PathLock, path string) {
 	if !n.acquiring.try() {
 		hold.Release()
@@ -260,7 +266,8 @@ func (n *node) adoptLock(hold PathLock, path string) {
 	n.writes.linger.Reset(writeLinger)
 }
 
-// end removes a user. The hold is released when it has had no user for the time linger.
+// end ends one use of the cluster's lock, which begin has started. The lock is released when it has had no user for the
+// time linger.
 func (w *writeState) end(linger time.Duration) {
 	w.n.mu.Lock()
 	w.users--
@@ -274,7 +281,8 @@ func (w *writeState) end(linger time.Duration) {
 	}
 }
 
-// releaseIfIdle releases a lingering hold at once, unless the file is being changed or is locked.
+// releaseIfIdle releases the cluster's lock of the file without waiting for further writes, unless the file is being
+// changed or a program has locked it.
 func (n *node) releaseIfIdle() {
 	n.mu.Lock()
 	w := n.writes
@@ -284,6 +292,8 @@ func (n *node) releaseIfIdle() {
 	}
 }
 
+// endIfIdle ends w if it has no user. It closes the descriptor for writes, so that the replica can publish the file,
+// and then calls Release. The cluster's lock stays until the file is published, or a timeout has passed.
 func (w *writeState) endIfIdle() {
 	n := w.n
 	n.mu.Lock()
@@ -347,7 +357,8 @@ func (n *node) write(request *fuse.Context, flags uint32, do edit) error {
 	return n.edit(request, do)
 }
 
-// edit is write for a caller that already has the hold. It retries once if the disk is full and space can be freed.
+// edit changes the content of a file whose lock the caller already has. It retries once if the disk is full and space
+// can be freed.
 func (n *node) edit(request *fuse.Context, do edit) error {
 	f, fd, err := n.beginWrite(request)
 	if err != nil {

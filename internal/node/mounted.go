@@ -47,8 +47,8 @@ func (f *MountedFolder) Run(ctx context.Context) {
 	f.n.replica.EndHolds(ctx)
 }
 
-// renewEvery is how often a node with a mount renews its lease. Programs wait in a silence for as long as that is
-// valid, so most of it should be left when one begins.
+// renewEvery is how often a node with a mount renews its lease on locks. While the leader does not answer, programs
+// wait for as long as the lease is valid, so most of it should be left when an outage begins.
 const renewEvery = 5 * time.Second
 
 // Acquire implements fusefs.Folder.
@@ -79,7 +79,7 @@ func (f *MountedFolder) AwaitDeadlock(ctx context.Context, describe func() (stri
 	return f.n.replica.AwaitDeadlock(ctx, describe)
 }
 
-// holdError returns the mount's error for one of the replica.
+// holdError converts the replica's error for a lock request into the one that package fusefs defines.
 func holdError(err error) error {
 	switch {
 	case errors.Is(err, replica.ErrDeadlock):
@@ -116,7 +116,8 @@ func (f *MountedFolder) Sync(ctx context.Context, paths []string) error {
 	return f.n.replica.AwaitSyncLevel(ctx, paths, f.reach)
 }
 
-// sendable returns paths without those that must not be sent yet.
+// sendable returns the paths that an fsync has to wait for. It omits those for which waits returns true, because they
+// are not sent until a command that runs under a lock has ended.
 func (f *MountedFolder) sendable(ctx context.Context, paths []string, waits func(context.Context, string) bool) []string {
 	if f.reach == replica.ReachLocal {
 		return paths
@@ -133,7 +134,7 @@ func (f *MountedFolder) SetView(in fusefs.View) {
 	}
 }
 
-// A mountHold is a fusefs.Section.
+// A mountHold adapts the replica's lock on some paths to fusefs.Section.
 type mountHold struct {
 	*replica.PathLock
 	folder *MountedFolder
@@ -141,6 +142,8 @@ type mountHold struct {
 
 var _ fusefs.Section = mountHold{}
 
+// Release returns at once, and the lock stays until the changes under it are published. mountlock/release.go lists the
+// steps and their timeouts.
 func (h mountHold) Release() { h.End() }
 
 func (h mountHold) KeepPrivate(created time.Time) error {
@@ -163,10 +166,10 @@ func (h mountHold) Sync(ctx context.Context, paths []string) error {
 	return h.PathLock.Sync(ctx, paths, h.folder.reach)
 }
 
-// InodesFile returns the path for fusefs.Options.Inodes.
+// InodesFile returns the path of the file that keeps inode numbers between mounts (fusefs.Options.Inodes).
 func (f *MountedFolder) InodesFile() string { return statefile.Inodes.Path(f.n.replica.State()) }
 
-// LockersFile returns the path for fusefs.Options.Lockers.
+// LockersFile returns the path of the file that lists the processes with locks in the mount (fusefs.Options.Lockers).
 func (f *MountedFolder) LockersFile() string {
 	return statefile.MountLockers.Path(f.n.replica.State())
 }

@@ -57,7 +57,8 @@ type Table struct {
 	changed func(paths []string) // nil: there is no mount
 	notices map[*session.Peer]*notices
 	dirty   map[string]bool // the paths to be examined again
-	dormant map[string]bool // the paths whose versions are not expected now, and may be again
+	// dormant has the paths with a known version that cannot be fetched now, and may become available again.
+	dormant map[string]bool
 
 	any    atomic.Bool // dirs or misses has something
 	mu     sync.RWMutex
@@ -85,7 +86,8 @@ func (t *Table) Touch(path string) {
 	}
 }
 
-// Update examines the touched paths. The results become visible together, so that none is seen before an earlier one.
+// Update recomputes the expected versions of the paths that Touch has marked. The results become visible together, so
+// that none is seen before an earlier one.
 func (t *Table) Update() {
 	if len(t.dirty) == 0 {
 		return
@@ -179,7 +181,7 @@ func (t *Table) set(path string, v *Version) {
 // Reconsider examines the versions again that are not expected because their peers were absent.
 func (t *Table) Reconsider() { maps.Copy(t.dirty, t.dormant) }
 
-// Idle reports that At returns nil for all paths, and Reads has nothing to do. Any goroutine may call it.
+// Idle reports that no version is expected, and none is recorded as having been unavailable. Any goroutine may call it.
 func (t *Table) Idle() bool { return !t.any.Load() }
 
 // At returns the expected version of a path, or nil. Any goroutine may call it.
@@ -197,8 +199,8 @@ func (t *Table) In(dir string) map[string]*Version {
 	return maps.Clone(t.dirs[dir])
 }
 
-// Any reports whether a version is expected at a covered path. It touches the path that it finds, so that a caller who
-// polls notices when the version's peers become absent.
+// Any reports whether a version is expected at a path for which covers returns true. It marks the path that it finds
+// for the next Update, so that a caller who polls notices when the version's peers become absent.
 func (t *Table) Any(covers func(string) bool) bool {
 	for _, names := range t.dirs {
 		for _, v := range names {

@@ -13,25 +13,25 @@ import (
 // A miss is a version that this node has heard of, and could not fetch at that time.
 type miss struct {
 	*Version
-	arrived bool // since then
+	arrived bool // the version has arrived since
 	read    bool // a program has read the old version instead
 }
 
-// misses are by path. The mutex of the table guards them.
+// misses has, by path, the versions that could not be fetched. The mutex of the table guards it.
 type misses map[string]miss
 
-// maxMisses limits their number.
+// maxMisses limits how many versions are remembered that could not be fetched.
 const maxMisses = 8192
 
-// GivenUp records the expected version of path as missed, because the session with its peer has ended, and touches the
-// path.
+// GivenUp records that the expected version of path cannot be fetched, because the session with its peer has ended. It
+// marks the path for the next Update.
 func (t *Table) GivenUp(path string) {
 	t.noteMissed(path, t.At(path))
 	t.Touch(path)
 }
 
-// noteMissed records that the version v of path cannot be fetched. If v is nil, it only checks whether an earlier miss
-// has arrived.
+// noteMissed records that the version v of path cannot be fetched. If v is nil, it only checks whether a version that
+// was recorded earlier has arrived.
 func (t *Table) noteMissed(path string, v *Version) {
 	if v == nil && t.Idle() {
 		return

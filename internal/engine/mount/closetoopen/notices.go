@@ -16,10 +16,12 @@ import (
 
 // notices are the notices from one peer's session. A node without a mount keeps them too, to relay them.
 type notices struct {
-	open  map[string]notice
-	group []syncproto.Notice // received so far of a list that goes on
+	open map[string]notice
+	// group collects a list of notices that spans several messages, until its last message has come.
+	group []syncproto.Notice
 
-	withdrawn map[string]notice // see unannounced.go
+	// withdrawn has the ended notices of large files that their peer is probably about to announce (unannounced.go).
+	withdrawn map[string]notice
 }
 
 type notice struct {
@@ -83,7 +85,8 @@ func (t *Table) AskedToExpand(p *session.Peer, to string, change merkle.Componen
 	}
 }
 
-// ExpireNotices ends the notices of AskedToExpand whose time is over.
+// ExpireNotices ends the notices whose time is up: the withdrawn ones, and those that this node has made itself for the
+// target of a peer's move.
 func (t *Table) ExpireNotices(now time.Time) {
 	for _, of := range t.notices {
 		of.forgetWithdrawn(now)
@@ -105,7 +108,7 @@ func (t *Table) Closed(p *session.Peer) {
 	}
 }
 
-// Notices returns how many notices hold, or were just withdrawn.
+// Notices returns how many notices are in force, or were just withdrawn.
 func (t *Table) Notices() (n int) {
 	for _, of := range t.notices {
 		n += len(of.open) + len(of.withdrawn)

@@ -15,7 +15,8 @@ import (
 // therefore waits for the announcement. The peer withdraws the notice while it requests the lock, so withdrawn notices
 // still count for lockTime.
 
-// lockTime is how long a withdrawn notice still counts. It is limited, because the peer may wait long for the lock.
+// lockTime is how long a change still waits for a large file after its peer has withdrawn the notice to request the
+// lock. It is limited, because the peer may wait long for the lock.
 const lockTime = 2 * time.Second
 
 // isUnannounced reports whether n is the notice of a large file whose version this node does not know yet.
@@ -27,7 +28,8 @@ func (t *Table) isUnannounced(n notice) bool {
 	return !n.In(incoming) && !n.In(t.Tree.Get(n.Path)) && t.Host.Accepts(n.Path, false)
 }
 
-// noteWithdrawn is called with a notice that its peer has ended.
+// noteWithdrawn is called with a notice that its peer has ended. If the notice is of a large file that is not announced
+// yet, it is remembered for lockTime.
 func (t *Table) noteWithdrawn(of *notices, n notice) {
 	if t.isUnannounced(n) && len(of.withdrawn) < syncproto.MaxOpenNotices {
 		n.until = time.Now().Add(lockTime)

@@ -19,7 +19,7 @@ import (
 	"resonate/merkle"
 )
 
-// A State says what has become of the lock of a section.
+// A State says what has become of the lock under which a program has changed some paths.
 type State uint8
 
 // The states, in the order in which a section goes through them. Only Revive leads back.
@@ -27,23 +27,24 @@ const (
 	None      State = iota // of a path: it is in no section
 	Held                   // the lock is held
 	Lost                   // it was lost, or the daemon was restarted
-	Overtaken              // and another node has changed one of the paths since
+	Overtaken              // it was lost, and another node has changed one of the paths since
 )
 
-// A PathLock is a use of the lock.
+// A PathLock is the mount's lock on a file. Valid reports whether it is still in force.
 type PathLock interface{ Valid() bool }
 
 // A Section is the changes under the lock of one file. Its fields are guarded by the mutex of the table.
 type Section struct {
 	Lock string
 
-	token merkle.Token // of the last hold
+	token merkle.Token // of the latest grant of the lock
 	state State
 	holds map[PathLock]bool
 	paths map[string]time.Time // when each was last changed; Lock is among them
 }
 
-// A Table has the sections of a node. It is safe for concurrent use.
+// A Table has the sections of a node: for each file that a program has locked, the paths changed under that lock. It is
+// safe for concurrent use.
 type Table struct {
 	any atomic.Bool
 
@@ -53,7 +54,8 @@ type Table struct {
 	log      log
 }
 
-// Open returns the table that is stored in a file. All of its sections are lost or overtaken.
+// Open returns the table that is stored in a file. The locks of the last run have ended, so each section is Lost or
+// Overtaken.
 func Open(name string) (*Table, error) {
 	t := &Table{sections: make(map[string]*Section), byPath: make(map[string][]*Section), log: log{name: name}}
 	lines, err := t.log.read()
@@ -72,7 +74,7 @@ func Open(name string) (*Table, error) {
 	return t, err
 }
 
-// Close drops the sections that have ended from the file.
+// Close rewrites the log without the locks that have been released, and closes it.
 func (t *Table) Close() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -169,7 +171,7 @@ func (t *Table) Sync() error {
 	return t.log.sync()
 }
 
-// StateOf returns the highest state of the sections that contain path, or None.
+// StateOf returns the worst state of the locks under which path was changed, or None if there is no such lock.
 func (t *Table) StateOf(path string) (state State) {
 	if !t.any.Load() {
 		return None
@@ -182,7 +184,7 @@ func (t *Table) StateOf(path string) (state State) {
 	return state
 }
 
-// A Snapshot is a section at one moment.
+// A Snapshot is a copy of a Section's fields at one moment, which can be read without the table's mutex.
 type Snapshot struct {
 	*Section
 	State State
@@ -212,7 +214,7 @@ func (t *Table) State(s *Section) State {
 	return s.check()
 }
 
-// Unresolved returns the sections that are lost or overtaken.
+// Unresolved returns the sections whose locks were lost, so that their changes are kept from the peers.
 func (t *Table) Unresolved() (list []Snapshot) {
 	if !t.any.Load() {
 		return nil
@@ -227,7 +229,7 @@ func (t *Table) Unresolved() (list []Snapshot) {
 	return list
 }
 
-// Release ends a hold. With the last one a section ends, unless its lock was lost.
+// Release records that the lock h of s has ended. With its last lock, s is removed, unless a lock was lost.
 func (t *Table) Release(s *Section, h PathLock) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -251,7 +253,8 @@ func (t *Table) Overtake(s *Section, now time.Time) error {
 	return nil
 }
 
-// Resolve takes paths out of a section that is lost or overtaken. With the last one the section ends.
+// Resolve takes paths out of s, whose lock was lost, so that they can be synced again. With its last path, s is
+// removed.
 func (t *Table) Resolve(s *Section, paths ...string) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -265,8 +268,8 @@ func (t *Table) Resolve(s *Section, paths ...string) error {
 	return t.log.compact(t.lines())
 }
 
-// keepTime is how long a path stays in a held section after its last change, and an ended section in the file. A
-// program that locks again and again then causes no writes to the file.
+// keepTime is how long a path stays listed under a held lock after its last change, and how long the lines of a
+// released lock stay in the log. A program that locks again and again then causes no writes to the log.
 const keepTime = 2 * time.Second
 
 // Tidy removes paths from held sections if their last change is older than keepTime and delivered returns true, and

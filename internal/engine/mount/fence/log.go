@@ -26,7 +26,8 @@ const (
 	overtakenLine = "overtaken"
 )
 
-// A logRecord says one thing about the section of a lock.
+// A logRecord is one line of the log. It says of the lock of a file that a path was changed under it, which token it
+// has, or that another node has continued without its changes.
 type logRecord struct {
 	kind, lock, path string
 	token            merkle.Token
@@ -39,7 +40,7 @@ func encode(lines []logRecord) (text []byte) {
 	return text
 }
 
-// decode skips what it cannot read: a line that was being written.
+// decode parses the lines of the log. It skips a line that it cannot read, which a crash has cut short.
 func decode(text string) (lines []logRecord) {
 	for text := range strings.Lines(text) {
 		var l logRecord
@@ -106,7 +107,7 @@ func (g *log) append(lines []logRecord, now time.Time) (err error) {
 	}
 	for _, l := range lines {
 		g.has[l] = now
-		g.unsynced = g.unsynced || l.kind != tokenLine // a token only orders two sections that are both lost
+		g.unsynced = g.unsynced || l.kind != tokenLine // a token only orders two lost locks: no fsync
 	}
 	return nil
 }
@@ -126,7 +127,7 @@ func (g *log) sync() (err error) {
 
 func (g *log) isDue(now time.Time) bool { return len(g.has) > 0 && now.Sub(g.tidied) >= keepTime }
 
-// manyTokens is the number of outdated tokens at which the file is rewritten.
+// manyTokens is the number of lines with outdated lock tokens at which the log is rewritten.
 const manyTokens = 10000
 
 // tidy rewrites the file without the lines that were not needed within keepTime. Outdated tokens alone cause a rewrite

@@ -59,7 +59,8 @@ func (m *Manager) LockForCommand(ctx context.Context, paths []string, below bool
 	}, nil
 }
 
-// CheckUnlocked is LockForCommand for one path, but takes no lock.
+// CheckUnlocked fails if a user or a program on another node has locked path, or with below anything under it. It takes
+// no lock.
 func (m *Manager) CheckUnlocked(ctx context.Context, path string, below bool) error {
 	if m.Locks == nil {
 		return nil
@@ -101,7 +102,7 @@ func (m *Manager) checkUnlocked(ctx context.Context, scopes []locking.Scope) err
 }
 
 // checkLastKnown applies while the lock service does not answer. It fails if the last known list of locks has another
-// node's check-out on one of scopes. asked is the error of the request to the lock service.
+// node's offline lock (resonate lock -offline) on one of scopes. asked is the error of the request to the lock service.
 func (m *Manager) checkLastKnown(ctx context.Context, scopes []locking.Scope, asked error) error {
 	if asked == nil && m.Locks.Guaranteed() && !m.PublishLocks.LeaderAbsent() {
 		return nil
@@ -127,7 +128,9 @@ func (m *Manager) firstRefusal(claims []locking.Claim, scopes []locking.Scope) e
 	return nil
 }
 
-// checkCommandWait is checkWait for a command.
+// checkCommandWait decides whether a command that is blocked by the claim b keeps waiting. It returns errUnlocked to go
+// ahead without a lock if the holder is absent, and an error that names the holder if a user or a program keeps the
+// lock.
 func checkCommandWait(scopes []locking.Scope, b *locking.Claim, absent bool, waited time.Duration) error {
 	switch {
 	case absent:

@@ -102,7 +102,7 @@ func (m *Manager) awaitSyncLevel(ctx context.Context, paths []string, reach Sync
 // errRefused reports that no majority will store a file until a user acts.
 var errRefused = errors.New("too many voters cannot apply the file: see resonate status on those machines")
 
-// hasReached reports whether the given nodes store a file as it is here.
+// hasReached reports whether the nodes that reach names store a file as it is here.
 func (m *Manager) hasReached(n replication.Need, reach SyncLevel) bool {
 	switch {
 	case m.Host.Paths().Flags(n.Path).Any(pathview.Changed | pathview.Reading | pathview.Unsteady | pathview.Held):
@@ -114,8 +114,8 @@ func (m *Manager) hasReached(n replication.Need, reach SyncLevel) bool {
 	return stored
 }
 
-// awaitsPeer reports whether it is worth waiting longer for a file that no peer is known to store. Once all peers know
-// its version, it is only if needsAnswers is set and a peer may still store the file.
+// awaitsPeer reports whether an fsync should wait longer for a file that no peer is known to store. Once all peers know
+// its version, the wait goes on only if needsAnswers is set and a peer may still store the file.
 func (m *Manager) awaitsPeer(n replication.Need, needsAnswers bool, now time.Time) bool {
 	switch {
 	case m.Withholds(n.Path):

@@ -28,48 +28,54 @@ var ErrHeld = errors.New("another node holds the lock")
 // ErrCutOff is the error of Acquire if no majority is reachable, and the change must not be made without a lock.
 var ErrCutOff = errors.New("no majority of the voters is reachable")
 
-// ErrArriving is the error of Acquire if a version is still on its way after Options.Brief.
+// ErrArriving is the error of Acquire if a peer's version is still being transferred when the time Options.Brief is up.
 var ErrArriving = errors.New("the newest version is still being transferred")
 
 // Arrivals is the part of a Host for files that are still arriving.
 type Arrivals interface {
-	// Adopt records the covered files that are being transferred as synced but not downloaded, where it can. They can
-	// then be renamed or removed without their content.
+	// Adopt records the files that are being transferred, and for which covers returns true, as synced but not
+	// downloaded, where it can. They can then be renamed or removed without their content.
 	Adopt(covers func(string) bool)
 	// LacksOnlyContent reports whether the newest version of a path is in the tree, and is not downloaded.
 	LacksOnlyContent(path string) bool
 	// Removable reports whether the version that is on its way to a path can be deleted before it has arrived.
 	Removable(path string) bool
-	// Announced returns a condition that holds when peers have announced the covered files that they are reading now.
-	// It returns nil if there are none.
+	// Announced finds the large files that peers are still hashing, and for which covers returns true. It returns a
+	// function that reports whether those have since been announced, or nil if there are none.
 	Announced(covers func(string) bool) func() bool
 }
 
 // A PathLock, or hold, is the right to change some paths whose newest versions are in the folder.
 type PathLock struct {
-	m       *Manager
-	o       Options
-	path    string // of the first scope that was asked for
-	scopes  []locking.Scope
-	alone   bool              // the cluster has no other member
+	m      *Manager
+	o      Options
+	path   string // of the first scope that was asked for
+	scopes []locking.Scope
+	// alone says that no other node has to be kept out: the cluster has no other member, or all paths are ignored.
+	alone   bool
 	grant   *locking.Grant    // nil: locks are unavailable, and changes are published without one
 	tokens  []locking.Token   // of the locks that this node had before, if the hold uses several
 	barrier *barriers.Barrier // nil: the newest versions are here
-	until   time.Time         // when it ends at the latest, once it was released
+	// until is set at the release. After that time, changes that are still unpublished no longer keep the lock.
+	until time.Time
 
-	claim locking.RequestID // of a shared hold, which has no uses; zero: it is exclusive
-	owner string            // of that claim
+	claim locking.RequestID // the shared claim in the lock table; zero: the hold is exclusive
+	// owner is the user and the program that the shared claim names.
+	owner string
 
 	madeWay bool              // its request has moved to the end of the queue: see makeWayAfter
 	blocker locking.RequestID // the claim that its request last waited for
-	// advanced is when its wait last made progress, as advances defines it.
+	// advanced is when the wait for the lock last made progress, which restarts the timeout Options.Wait.
 	advanced time.Time
 
-	reserved map[locking.Scope]locking.Token // see ReserveNewNames; guarded by mu
+	// reserved has the locks on the new names of a locked file that was renamed (ReserveNewNames). m.mu guards it.
+	reserved map[locking.Scope]locking.Token
 
-	dropped       atomic.Bool                   // it has ended, though a program may still rely on it
-	section       atomic.Pointer[fence.Section] // of the program that has locked the file; nil: it has changed nothing
-	delivery      deliveryWait                  // for the changes in section
+	dropped atomic.Bool // it has ended, though a program may still rely on it
+	// section records the paths that a program has changed while it has the file locked. It is nil if there are none.
+	section atomic.Pointer[fence.Section]
+	// delivery is the state of the wait, before the release, until peers have the changes under a program's lock.
+	delivery      deliveryWait
 	reacquisition reacquireState
 }
 
@@ -82,12 +88,16 @@ type Options struct {
 	Wait       time.Duration // how long to wait while another node uses the lock; 0: until the context ends
 	Owner      fmt.Stringer  // with Shared: the program, which may join the shared lock of another node; nil: it does not
 
-	Entry   bool          // the newest versions have to be in the tree, and need not be downloaded
-	Removes bool          // with Entry: the paths are deleted, so it is enough that the newest versions are announced
+	Entry bool // the newest versions have to be in the tree, and need not be downloaded
+	// Removes, together with Entry, says that the paths will be deleted. It is then enough that their newest versions
+	// are announced.
+	Removes bool
 	Shallow bool          // the versions below the paths are not needed
 	Brief   time.Duration // how long to wait for a version that is on its way; 0: while bytes flow
 
-	resolves bool // it is for a lost section, and waits for no version
+	// resolves marks the request that takes a program's lost lock again, to decide what becomes of its changes
+	// (lost.go). It waits for no download.
+	resolves bool
 	command  bool // it is for a command, and waits for no version: see command.go
 }
 
@@ -114,14 +124,22 @@ func (m *Manager) lockAt(path string) *PathLock {
 func (h *PathLock) ready() bool { return h.barrier.Passed() }
 
 // Acquire returns when this node has the lock of all scopes, which must be sorted, and the newest versions in them. If
-// locks are unavailable, or the lock holder is absent, it returns a hold without a lock where o and ReadOnly allow
-// that.
+// locks are unavailable, or the lock holder is absent, it returns a hold without a lock where o and Config.ReadOnly
+// allow that.
 func (m *Manager) Acquire(ctx context.Context, scopes []locking.Scope, o Options) (*PathLock, error) {
 	h := &PathLock{m: m, o: o, path: scopes[0].Path, scopes: scopes}
 	if !o.resolves && (h.dropIgnored() || !o.Linked && h.useNow()) {
 		return h, nil
 	}
 	for begun, first := time.Now(), true; ; first = false {
+		// Each round looks at the state once, on the loop. The first two results below occur only in the first round.
+		// They put off the lock request, and a new round follows the wait.
+		//
+		//   - renamed: the file may just have been renamed. Wait for the watcher, to learn its old name.
+		//   - announced: if not nil, a peer is hashing a large file at these paths. Wait until it returns true.
+		//   - had: no further request is needed. The hold uses a delegation or a check-out of this node, or ask has
+		//     got the lock, or has decided to go without one.
+		//   - here: the hold needed no request, and the newest versions are in the folder too, so nothing is awaited.
 		var state reconcile.Locks
 		var had, here, renamed bool
 		var announced func() bool
@@ -221,7 +239,8 @@ func (h *PathLock) covers(path string) bool {
 	})
 }
 
-// needs is like covers, but excludes files whose content the hold does not need (Options.Entry and Options.Removes).
+// needs reports whether the hold has to wait for the content of path. It does at the paths that it covers, except for
+// files that it can rename or remove without their content (Options.Entry and Options.Removes).
 func (h *PathLock) needs(path string) bool {
 	if !h.covers(path) || h.o.Entry && h.m.Host.LacksOnlyContent(path) {
 		return false
@@ -254,8 +273,8 @@ func (h *PathLock) isCurrent() bool {
 		(h.grant == nil || !h.m.Host.AwaitsVersion(h.needs, h.o.Guaranteed, all))
 }
 
-// awaitCurrent waits until isCurrent is true, and ends the hold if that fails. It does not wait for a version that no
-// peer can supply now, which becomes a conflict later.
+// awaitCurrent waits until the versions that the hold needs are in the folder, and ends the hold if that fails. It does
+// not wait for a version that no peer can supply now, which becomes a conflict later.
 func (h *PathLock) awaitCurrent(ctx context.Context) error {
 	err := h.awaitArrival(ctx, h.isCurrent, func() bool {
 		return h.m.Host.AwaitsVersion(h.needs, false, false) || h.m.Host.Expects(h.needs)
@@ -297,8 +316,8 @@ func (h *PathLock) Valid() bool {
 	return h.hasLock() && h.reacquisition.since.Load() == nil && (s == nil || h.m.fences.State(s) == fence.Held)
 }
 
-// hasLock reports whether the claims of h, or a check-out, are still in force. It is true for a hold without a grant,
-// which has nothing to lose.
+// hasLock reports whether the lock table's claims for h, or an offline lock (resonate lock -offline), are still in
+// force. It is true for a hold that has gone ahead without a lock, which has nothing to lose.
 func (h *PathLock) hasLock() bool {
 	return h.grant == nil || !h.dropped.Load() && (h.hasClaims() || h.isCheckedOut())
 }
@@ -320,9 +339,10 @@ func (h *PathLock) Guaranteed() bool { return h.grant != nil || h.alone }
 // errUnlocked ends the wait of a change in the mount that continues without the cluster's lock.
 var errUnlocked = errors.New("the lock is not needed")
 
-// ask asks for the lock. It returns false and no error if the caller is to ask again, as when too many requests wait.
-// If the leader or the lock holder has gone away, it returns true without a lock, unless the hold has
-// Options.Guaranteed, or Config.ReadOnly is set.
+// ask gets the locks of the hold's scopes. It borrows those that local programs have locked, and requests the others
+// from the lock table. It returns false and no error if the caller is to ask again, as when too many requests wait. If
+// the leader or the lock holder has gone away, it returns true without a lock, unless the hold has Options.Guaranteed,
+// or Config.ReadOnly is set.
 func (h *PathLock) ask(ctx context.Context, begun time.Time) (had bool, err error) {
 	if !h.o.Guaranteed && !h.m.ReadOnly && h.m.PublishLocks.LeaderAbsent() {
 		return true, nil
@@ -343,7 +363,8 @@ func (h *PathLock) ask(ctx context.Context, begun time.Time) (had bool, err erro
 	return h.grant != nil, err // without a grant the caller asks again: there may be a new leader
 }
 
-// await asks the lock table for scopes. It returns nil without a grant if the caller is to ask again.
+// await requests the lock of scopes from the lock table, and waits for the grant, which it stores in h. If it returns
+// nil and h has no grant, the caller is to ask again.
 func (h *PathLock) await(ctx context.Context, scopes []locking.Scope, begun time.Time) error {
 	var blocker *locking.Claim
 	asked := time.Now()

@@ -10,7 +10,8 @@ import (
 // This file exempts ignored paths from locking, because each machine has its own file there. The exception is the -shm
 // file of a synced SQLite database, which SQLite locks in order to write the database's log.
 
-// dropIgnored removes the ignored paths from h. It returns true if all are ignored, so that h needs no lock.
+// dropIgnored removes the ignored paths from the paths that h is to lock. It returns true if all are ignored, so that h
+// needs no lock.
 func (h *PathLock) dropIgnored() bool {
 	ignored := func(s locking.Scope) bool {
 		rules := h.m.Folder.Rules

@@ -28,8 +28,8 @@ func (m *Manager) lacksMajority() bool {
 	return !m.Locks.Guaranteed() && (state == reconcile.NoLocks || state == reconcile.LocksCutOff)
 }
 
-// OutlastSilence waits while the leader does not answer. It reports whether it had to wait, and h is still valid. A
-// download that has failed for lack of a peer may then be retried.
+// OutlastSilence waits while the leader of the lock service does not answer, and this node's lease is valid. It reports
+// whether it had to wait, and h is still valid. A download that has failed for lack of a peer may then be retried.
 func (h *PathLock) OutlastSilence(ctx context.Context) (outlasted bool) {
 	if h.grant == nil {
 		return false
@@ -41,8 +41,9 @@ func (h *PathLock) OutlastSilence(ctx context.Context) (outlasted bool) {
 	return outlasted && ctx.Err() == nil && h.Valid()
 }
 
-// Sync is AwaitSyncLevel for paths that were changed under a program's lock. If no peer stores them, it succeeds only
-// when it is confirmed that no other node can take the lock over. It waits for an expired lock to be reacquired.
+// Sync makes an fsync wait until paths, which were changed under a program's lock, have reached the nodes that reach
+// names. If no peer stores them, it succeeds only when it is confirmed that no other node can take the lock over. It
+// waits for an expired lock to be reacquired.
 func (h *PathLock) Sync(ctx context.Context, paths []string, reach SyncLevel) error {
 	if h.grant == nil {
 		return h.m.awaitSyncLevel(ctx, paths, reach, nil)
@@ -67,7 +68,8 @@ func (h *PathLock) Sync(ctx context.Context, paths []string, reach SyncLevel) er
 // isInterrupted reports whether ctx has ended other than by its timeout.
 func isInterrupted(ctx context.Context) bool { return errors.Is(context.Cause(ctx), context.Canceled) }
 
-// deliver is one attempt of Sync. It returns errUndelivered if the lock expires.
+// deliver waits once for peers to store paths. If none does, it confirms that this node is not cut off from the lock
+// service. It returns errUndelivered if the lock expires.
 func (h *PathLock) deliver(ctx context.Context, paths []string, reach SyncLevel) error {
 	for confirmed := false; ; confirmed = true {
 		var reached, expired bool
@@ -81,7 +83,7 @@ func (h *PathLock) deliver(ctx context.Context, paths []string, reach SyncLevel)
 		case err != nil, reached, confirmed && !h.m.awaitsLeader(), h.isCheckedOut():
 			return err
 		}
-		// After a silence of the leader, the peers may be back too.
+		// If the leader was unreachable and is back, the peers may be back too, so wait for them again.
 		if late, err := h.confirm(ctx, paths); err != nil || !late || ctx.Err() != nil {
 			return err
 		}

@@ -31,12 +31,13 @@ import (
 // retryInterval is the pause before the peers or the lock service are asked again.
 const retryInterval = 200 * time.Millisecond
 
-// A resolution is the progress of the recovery of one lost section.
+// A resolution is the progress in deciding what becomes of the changes that a program made under one lost lock.
 type resolution struct {
-	locking bool              // the lock is being asked for
-	hold    *PathLock         // nil: it is not held
-	asking  bool              // the peers were asked for their versions
-	asked   *barriers.Barrier // the barrier that follows those requests; nil: there is no peer
+	locking bool      // the lock is being asked for
+	hold    *PathLock // nil: it is not held
+	asking  bool      // the peers were asked for their versions
+	// asked passes when the peers have answered the request for their versions. It is nil if there is no peer.
+	asked *barriers.Barrier
 	// after is the earliest time for the next attempt.
 	after time.Time
 }
@@ -48,13 +49,14 @@ func (o *resolution) unlock() {
 	o.hold = nil
 }
 
-// Withholds reports whether changes of path must not be sent: it belongs to a lost section, or is a new file that a
-// program has locked without a majority.
+// Withholds reports whether changes of path must not be sent: they were made under a program's lock that was lost, or
+// path is a new file that a program has locked without a majority. Any goroutine may call it.
 func (m *Manager) Withholds(path string) bool {
 	return m.fences.StateOf(path) >= fence.Lost || m.private.has(path)
 }
 
-// Defers reports whether peers' versions of path must not be applied yet, because it belongs to a lost section.
+// Defers reports whether peers' versions of path must not be applied yet, because a program has changed it under a lock
+// that was lost, and it is undecided which side wins.
 func (m *Manager) Defers(path string) bool {
 	return m.fences.StateOf(path) >= fence.Lost && m.yielding[path] == nil
 }
@@ -67,7 +69,8 @@ func (m *Manager) blocks(h *PathLock) bool {
 	})
 }
 
-// RecoverLostLocks continues to resolve the lost sections, and removes the finished ones from the table.
+// RecoverLostLocks takes the next step for each program's lock that has expired or was lost. It also trims the log of
+// the paths that were changed under locks.
 func (m *Manager) RecoverLostLocks(now time.Time) {
 	m.noteContact()
 	m.reacquireExpired(now)
@@ -90,11 +93,11 @@ func (m *Manager) RecoverLostLocks(now time.Time) {
 	}
 }
 
-// fencesOwner is the owner of a problem with the file of sections.
+// fencesOwner identifies the problem in the status that the log of changes under programs' locks cannot be written.
 const fencesOwner problems.Owner = "locked sections"
 
-// failed reports whether err, the result of writing the file of sections, is an error. It sets or clears the problem in
-// the status.
+// failed reports whether err, the result of writing the log of package fence, is an error. It sets or clears the
+// problem in the status.
 func (m *Manager) failed(err error) bool {
 	if err == nil {
 		m.Problems.Clear(fencesOwner, folder.StateDir)
@@ -104,7 +107,7 @@ func (m *Manager) failed(err error) bool {
 	return true
 }
 
-// advance takes the next step in the recovery of the section s.
+// advance takes the next step in deciding whether s, the changes under a lost lock, are sent or become conflict copies.
 func (m *Manager) advance(s fence.Snapshot, o *resolution, now time.Time) {
 	if s.State == fence.Lost && m.isOvertaken(s) {
 		if m.failed(m.fences.Overtake(s.Section, now)) {
@@ -112,7 +115,7 @@ func (m *Manager) advance(s fence.Snapshot, o *resolution, now time.Time) {
 		}
 		s.State, o.asking, o.after = fence.Overtaken, false, now
 	}
-	if s.State == fence.Overtaken { // so that the peers need not wait
+	if s.State == fence.Overtaken { // release the lock, so that the peers need not wait for it
 		o.unlock()
 	}
 	switch {
@@ -159,14 +162,14 @@ func (m *Manager) mayFollow(path string, e *merkle.Entry, lost merkle.Token) boo
 	return v.Author != m.Self && (v.Token == merkle.Token{} && !byReader || v.Token.Compare(lost) > 0)
 }
 
-// isYielding reports whether each path of an overtaken section only waits for a peer's version to be applied.
+// isYielding reports whether each path in s has given way to the peers, and only waits for their version to be applied.
 func (m *Manager) isYielding(s fence.Snapshot) bool {
 	return !slices.ContainsFunc(s.Paths, func(path string) bool {
 		return m.yielding[path] == nil || len(m.Host.Paths().Versions(path)) == 0 || m.hasUnpublishedEdit(path)
 	})
 }
 
-// lock requests the lock of a section on a worker.
+// lock requests, on a worker, the lost lock under which the changes in s were made.
 func (m *Manager) lock(s fence.Snapshot, o *resolution) {
 	o.locking = true
 	m.Loop.Go(func() {
@@ -206,7 +209,9 @@ func (m *Manager) HasLostLater(b *syncproto.Barrier) bool {
 	return s.State >= fence.Lost && s.Token.Compare(b.Lost) > 0
 }
 
-// answered continues a resolution when the peers have announced their versions.
+// answered acts on the versions that the peers have announced for the paths of a lost lock. If another node has
+// continued without this node's changes, the paths take the peers' versions. Otherwise the changes are sent. It does
+// nothing if no peer has answered, or if one has lost a later lock of the same file.
 func (m *Manager) answered(s fence.Snapshot, o *resolution) {
 	b, hold := o.asked, o.hold
 	defer o.unlock()
@@ -221,7 +226,7 @@ func (m *Manager) answered(s fence.Snapshot, o *resolution) {
 	}
 }
 
-// resolve lets paths be synced again.
+// resolve lets paths that were frozen after the loss of a lock be synced again.
 func (m *Manager) resolve(s *fence.Section, paths ...string) {
 	m.failed(m.fences.Resolve(s, paths...))
 	if m.fences.Of(s.Lock).Section != s {
@@ -230,7 +235,7 @@ func (m *Manager) resolve(s *fence.Section, paths ...string) {
 	m.resume(paths)
 }
 
-// forget ends the resolution of a section.
+// forget drops the state of the recovery of s, and releases the lock that was taken for it.
 func (m *Manager) forget(s *fence.Section) {
 	if o := m.lost[s]; o != nil {
 		o.unlock()
@@ -250,8 +255,8 @@ func (m *Manager) resume(paths []string) {
 	m.Loop.WakeIn(0)
 }
 
-// yield makes a path of an overtaken section take the peers' version. Local content that no peer has received becomes a
-// conflict copy.
+// yield makes a path take the peers' version, after another node has continued without the changes under a lost lock.
+// Local content that no peer has received becomes a conflict copy.
 func (m *Manager) yield(s *fence.Section, path string) {
 	flags, incoming, synced := m.Host.Paths().Flags(path), m.Host.Paths().Versions(path), m.Catalog.Tree.Get(path)
 	known := func(e *merkle.Entry) bool { return e.Version.Vector.Covers(synced.Version.Vector) }
@@ -284,8 +289,8 @@ func (m *Manager) isRecorded(path string, now index.Disk) bool {
 // errUndelivered reports that the lock of a hold was lost before a peer has the change.
 var errUndelivered = errors.New("the lock was lost before a peer had the changes")
 
-// Add records paths in the section of h, before the program that has the lock changes them. It fails if the lock is
-// lost.
+// Add logs paths before the program that has the lock changes them, so that the changes can be kept from the peers if
+// the lock is lost. It fails if the lock is already lost.
 func (h *PathLock) Add(paths []string) error {
 	if h.grant == nil || h.isAwayWithCheckOut() {
 		return nil
@@ -300,7 +305,8 @@ func (h *PathLock) Add(paths []string) error {
 	return err
 }
 
-// Withhold is Add for the locked file itself, while the lock has expired.
+// Withhold logs that the locked file is about to be changed although its lock has expired, so that the change is not
+// sent.
 func (h *PathLock) Withhold() error {
 	if h.m.isSharedMemory(h.path) { // it is never sent
 		return nil
@@ -318,7 +324,8 @@ func (v validity) Valid() bool { return v.h.hasLock() }
 // deliverTimeout is how long the release of a program's lock waits for peers that answer, but make no progress.
 const deliverTimeout = 10 * time.Second
 
-// mayEnd reports whether the peers have the changes of a released hold, or waiting for that is useless.
+// mayEnd reports whether the peers have the changes that a program made under the released lock h, or waiting for that
+// is useless.
 func (m *Manager) mayEnd(h *PathLock, now time.Time) bool {
 	section := h.section.Load()
 	if section == nil || h.isAwayWithCheckOut() {

@@ -7,7 +7,7 @@
 //  1. It uses a delegation that this node already has (use.go), or asks the lock service (hold.go).
 //  2. It waits until the newest versions of its paths are in the folder. Acquire then returns.
 //  3. The mount changes the files, and calls End.
-//  4. The lock is released when the changes are published (release.go).
+//  4. The lock is released when the changes are published, or after a timeout. release.go lists the calls.
 //
 // A hold may also carry a program's lock, from flock or fcntl. The changes under that form a section (package fence),
 // and the release also waits until peers have them. A program's lock that lasts is shown to all nodes, and may be
@@ -58,14 +58,15 @@ type Host interface {
 	CountIncoming() int
 	// Prioritize fetches the incoming versions of the covered paths first.
 	Prioritize(covers func(string) bool)
-	// SkipWait has new paths sent without waiting for a rule file, because a program waits for them.
+	// SkipWait has new paths published without waiting for an ignore file that may still be written, because a program
+	// waits for them.
 	SkipWait(paths ...string)
 	// AwaitsVersion reports whether a version of a covered path is on its way in, and arrives by itself. With retried,
 	// one counts that has to be asked for again. With all, the versions of other paths count too.
 	AwaitsVersion(covers func(string) bool, retried, all bool) bool
 	// Expects reports whether the mount shows a version of a covered path that is not in the folder yet.
 	Expects(covers func(string) bool) bool
-	// Resume continues the work that has waited at a path.
+	// Resume retries publishing and applying at a path that was blocked by a lock.
 	Resume(path string)
 }
 
@@ -124,8 +125,10 @@ type Config struct {
 	Log          *slog.Logger
 }
 
-// A Manager has the holds of one replica. Any goroutine but the loop may call the methods that take a context, and
-// Wrote. Only the loop may call the others.
+// A Manager has the holds of one replica: the locks that its mount and its commands have on paths. Any goroutine but
+// the loop may call Wrote and the methods that take a context. Withholds and ShowIn use only atomics and mutexes, so
+// any goroutine may call them. Load and Close are for the replica's start and end. Only the loop may call the other
+// exported methods.
 type Manager struct {
 	Config
 	fences *fence.Table
@@ -134,17 +137,20 @@ type Manager struct {
 	released released
 	private  private
 
-	mu       sync.Mutex
-	byPath   map[string][]*PathLock // by each of their paths
-	trees    []*PathLock            // those that cover a whole directory
-	programs []*PathLock            // those of the locks that programs have now
+	mu     sync.Mutex
+	byPath map[string][]*PathLock // by each of their paths
+	// trees has the holds that cover a whole directory.
+	trees []*PathLock
+	// programs has the holds under which a program has a flock or fcntl lock now.
+	programs []*PathLock
 	// fastPath is true while useNow may grant holds without asking the loop.
 	fastPath bool
 
-	checkingIn []locking.Scope // see EndCheckOut; guarded by mu
+	// checkingIn has the scopes of the offline locks that are being released (EndCheckOut). mu guards it.
+	checkingIn []locking.Scope
 
-	// The loop owns the rest.
-	ending        []*PathLock // they end when their changes are published
+	// ending has the released holds, which end when their changes are published.
+	ending        []*PathLock
 	endedLast     time.Time
 	expiryCheckAt time.Time // when reacquireExpired is due
 	lost          map[*fence.Section]*resolution
@@ -159,13 +165,13 @@ func New(c Config) *Manager {
 	}
 }
 
-// Load loads the locked sections of the last run.
+// Load reads which paths programs were changing under their locks when the last run ended. Those locks count as lost.
 func (m *Manager) Load() (err error) {
 	m.fences, err = fence.Open(statefile.Fences.Path(m.Folder.State))
 	return err
 }
 
-// Close closes the file of sections.
+// Close closes the log of the paths that programs have changed under their locks.
 func (m *Manager) Close() {
 	if m.fences != nil {
 		_ = m.fences.Close() // after a failure, the next run resolves more sections than it has to
@@ -195,8 +201,9 @@ func (m *Manager) Any() bool {
 	return len(m.byPath)+len(m.trees)+len(m.ending) > 0
 }
 
-// Covers reports whether a hold covers path, and whether the peers have announced their versions since it was granted.
-// A command's hold that is ready does not count, so that its change waits like any change in the plain folder.
+// Covers reports whether the mount or a command has locked path, and as ready, whether the peers have announced their
+// versions since the lock was granted. A command's lock no longer counts once they have, so that its change waits like
+// any change in the plain folder.
 func (m *Manager) Covers(path string) (held, ready bool) {
 	h := m.lockAt(path)
 	if h == nil || h.o.command && h.ready() {
@@ -205,8 +212,8 @@ func (m *Manager) Covers(path string) (held, ready bool) {
 	return true, h.ready()
 }
 
-// TokenFor returns the token of the hold under which path is changed, and whether that hold is ready. held is false if
-// there is none, or if its lock is lost or does not cover s.
+// TokenFor returns the token of the mount's lock under which path is changed. ready says that the peers have announced
+// their versions since the lock was granted. held is false if there is no lock, or if it is lost or does not cover s.
 func (m *Manager) TokenFor(s locking.Scope, path string) (token merkle.Token, held, ready bool) {
 	if h := m.lockAt(path); h != nil && (!h.ready() || h.check(s)) {
 		return merkle.Token(h.token()), true, h.ready()
@@ -224,10 +231,12 @@ func (m *Manager) Drop(h *PathLock) {
 // InSection reports whether a path was changed under a program's lock, and the next holder of that lock needs it.
 func (m *Manager) InSection(path string) bool { return m.fences.StateOf(path) != fence.None }
 
-// Yields reports whether path belongs to an overtaken section, and must take a peer's version whatever is synced here.
+// Yields reports whether path must take a peer's version, whatever is synced here. That is so if a program here has
+// lost its lock, and another node has continued without its changes.
 func (m *Manager) Yields(path string) bool { return m.yielding[path] != nil }
 
-// Yielded records that a path for which Yields is true has received the peer's version.
+// Yielded records that a path has received the peer's version that it had to take after a lost lock. It is then synced
+// as usual.
 func (m *Manager) Yielded(path string) { m.resolve(m.yielding[path], path) }
 
 func onePath(path string) locking.Scope { return locking.Scope{Kind: locking.OnePath, Path: path} }

@@ -36,18 +36,18 @@ func (m *Manager) hasCheckedOut(scopes ...locking.Scope) bool {
 	})
 }
 
-// isCheckedOut reports whether a check-out keeps h valid. It is false once h has expired, because another node may have
-// had the lock before the check-out began.
+// isCheckedOut reports whether a check-out (resonate lock -offline) keeps h valid. It is false once h has expired,
+// because another node may have had the lock before the check-out began.
 func (h *PathLock) isCheckedOut() bool {
 	return h.reacquisition.since.Load() == nil && h.m.hasCheckedOut(h.scopes...)
 }
 
-// isAwayWithCheckOut reports whether only a check-out keeps h valid, because this node has no lease. Its changes then
-// need no section: the next holder gets them when the check-out ends.
+// isAwayWithCheckOut reports whether only a check-out (resonate lock -offline) keeps h valid, because this node has no
+// lease. Its changes then need not be logged: the next holder gets them when the check-out ends.
 func (h *PathLock) isAwayWithCheckOut() bool { return h.isCheckedOut() && !h.m.Locks.Guaranteed() }
 
-// useCheckOut grants h under a check-out while locks are unavailable, and reports whether it did. Holds that may go
-// without a lock do not use it.
+// useCheckOut grants h under a check-out (resonate lock -offline) while locks are unavailable, and reports whether it
+// did. A change that may go ahead without a lock does not use the check-out.
 func (h *PathLock) useCheckOut() bool {
 	m := h.m
 	if h.alone || !h.o.Guaranteed && !m.ReadOnly || h.isCheckingIn() || !h.isCheckedOut() {
@@ -62,7 +62,8 @@ func (h *PathLock) useCheckOut() bool {
 	return true
 }
 
-// claimCheckedOut requests a claim for a program's lock when the majority is back, so that it outlasts the check-out.
+// claimCheckedOut requests a claim in the lock table for a program's lock that relies on an offline lock, once the
+// majority is back. The program's lock then outlasts the offline lock.
 func (h *PathLock) claimCheckedOut() {
 	switch l := &h.reacquisition; {
 	case !h.m.Locks.Guaranteed():
@@ -72,10 +73,10 @@ func (h *PathLock) claimCheckedOut() {
 	}
 }
 
-// claimTimeout limits the wait of EndCheckOut.
+// claimTimeout is how long the release of an offline lock waits for programs' locks under it to get their own claims.
 const claimTimeout = 5 * time.Second
 
-// ErrReliedOn is the error of EndCheckOut.
+// ErrReliedOn reports that an offline lock cannot be released, because a program's lock has no other protection.
 var ErrReliedOn = errors.New("only the check-out protects its lock")
 
 // EndCheckOut prepares the release of a lock on s, which may be a check-out. It waits until the programs' locks in s
@@ -129,7 +130,7 @@ func (m *Manager) claimAll(s locking.Scope) (path string) {
 	return path
 }
 
-// isCheckingIn reports whether a check-out that h needs is being released.
+// isCheckingIn reports whether an offline lock that overlaps h is being released.
 func (h *PathLock) isCheckingIn() bool {
 	h.m.mu.Lock()
 	defer h.m.mu.Unlock()
@@ -196,7 +197,7 @@ func (h *PathLock) endPrivacy() {
 	}
 }
 
-// CheckWritable returns ErrCutOff if the mount is read-only while h has no valid lock.
+// CheckWritable is called while h has no valid lock. It returns ErrCutOff if Config.ReadOnly forbids changes then.
 func (h *PathLock) CheckWritable() error {
 	if h.m.ReadOnly {
 		return ErrCutOff

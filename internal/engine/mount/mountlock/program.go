@@ -14,30 +14,28 @@ import (
 	"resonate/merkle"
 )
 
-// This file has PathLock.await, by which every hold that has no delegation to use asks the lock table, whether it is
-// for a write or for a program's lock.
-//
-// The rest of the file handles the locks of programs (flock and fcntl). It declares them, which shows them to all
-// nodes, and shares them. A program's lock begins as an exclusive use of a delegation, like any hold. That costs no
-// message, and a database that reads and then writes needs no second request. If the lock lasts, the mount declares it,
-// or replaces a read lock by a shared claim. A read lock that is blocked by another node's shared claim joins that
-// claim.
+// This file handles the locks of programs (flock and fcntl). It declares them, which shows them to all nodes, and
+// shares them. A program's lock begins as an exclusive use of a delegation, like any hold. That costs no message, and a
+// database that reads and then writes needs no second request. If the lock lasts, the mount declares it, or replaces a
+// read lock by a shared claim. A read lock that is blocked by another node's shared claim joins that claim.
 //
 // A shared hold allows no change. To write, its node requests an upgrade, which goes ahead of the requests that wait
-// for its shared claim. So does the request to rename a locked file's directory.
+// for its shared claim. So does the request to rename a locked file's directory. PathLock.await in hold.go sends the
+// requests to join and to upgrade.
 
 // ErrDeadlock is the error of Acquire if this node and another share a lock, and each waits for the other to release
 // it.
 var ErrDeadlock = fmt.Errorf("%w, and waits for this node", ErrHeld)
 
-// These end a wait, and make Acquire send another request.
+// These errors end the wait for a lock, so that another request is sent: for a share in the blocking lock, or at the
+// end of the queue.
 var (
 	errJoin  = errors.New("the lock is shared")
 	errAgain = errors.New("the request is withdrawn")
 )
 
 const (
-	// shareWait is how long Share waits for the requests that are queued before it.
+	// shareWait is how long Share waits for its shared claim, behind the lock requests that are queued before it.
 	shareWait = 2 * time.Second
 	// makeWayAfter is how long a request waits for a delegation before it moves to the end of the queue, once. The
 	// delegation's holder may be queued behind it for a claim of its own, which would deadlock.
@@ -64,7 +62,8 @@ func (h *PathLock) declare(owner string) {
 // Shared reports whether programs on other nodes may hold the lock, too. Then h allows no change.
 func (h *PathLock) Shared() bool { return h.claim != locking.RequestID{} }
 
-// Share returns a shared hold to replace h, which the caller then ends. It returns nil if h is to stay.
+// Share requests a read lock that programs on other nodes can hold too, and returns it as a replacement for h, which
+// the caller then ends. It returns nil if h is to stay.
 func (h *PathLock) Share(owner string, since time.Time) *PathLock {
 	if h.grant == nil || h.Shared() && h.owner == owner || h.isCheckedOut() {
 		return nil
@@ -91,10 +90,10 @@ func (h *PathLock) Share(owner string, since time.Time) *PathLock {
 
 var wholeFolder = []locking.Scope{{Kind: locking.Tree}}
 
-// advances reports whether a wait behind the claim b is making progress, so that its timeout restarts. A change makes
-// progress when its blocker changes. A program's lock does while the holder has no program's lock of its own, which
-// would have been declared by now, and either has a mount that may still be delivering data, or is silent until its
-// lease ends.
+// advances reports whether a wait behind the claim b is making progress, so that its timeout restarts. A request for a
+// write makes progress when another claim blocks it than before. A request for a program's lock makes progress while b
+// is a held delegation, and its holder either has a mount that may still be sending data, or does not answer, so that
+// its lease will end. A wait behind a user's or a program's lock never makes progress.
 func (h *PathLock) advances(b *locking.Claim) bool {
 	if b == nil || b.Firm() {
 		return false
@@ -111,8 +110,9 @@ func answers(p *session.Peer) bool {
 	return p != nil && p.Silence.Left(time.Now()) > session.SilentTime-barriers.ProbeAfter
 }
 
-// checkRequest returns errJoin or errAgain if the request that has waited behind b should be replaced. c is the
-// requested claim, or nil for a delegation.
+// checkRequest decides whether a lock request that is blocked by the claim b should be replaced. It returns errJoin to
+// ask for a share in b instead, errAgain to move to the end of the queue, and nil to keep waiting. c is the requested
+// claim, or nil for a delegation.
 func (h *PathLock) checkRequest(c *locking.Acquire, b *locking.Claim, waited time.Duration) error {
 	switch {
 	case b == nil, c != nil:

@@ -26,10 +26,11 @@ import (
 const (
 	// expiryCheckInterval is how often the locks of programs are checked while none is known to have expired.
 	expiryCheckInterval = 2 * time.Second
-	// regainTimeout is how long a call waits for an expired lock, and how long after the expiry it waits for a
-	// majority.
+	// regainTimeout is how long a program's call waits for an expired lock to be reacquired. Without a majority, calls
+	// no longer wait once the lock has been expired for that long.
 	regainTimeout = 10 * time.Second
-	// maxWritten is how many paths a hold remembers. Those that a peer may lack are in its section anyway.
+	// maxWritten is how many changed paths a program's lock remembers. Those that a peer may lack are also in the fence
+	// table.
 	maxWritten = 1024
 )
 
@@ -38,17 +39,20 @@ type reacquireState struct {
 	since atomic.Pointer[time.Time]     // when the lock was found to have expired; nil: it has not
 	token atomic.Pointer[locking.Token] // of the grant that has regained it last; nil: none
 
-	mu      sync.Mutex
-	owner   string          // as shown to the other nodes by Declare; "": it was not
+	mu sync.Mutex
+	// owner is the user and the program that the other nodes are shown for the lock. It is "" before Declare.
+	owner   string
 	written map[string]bool // the paths that were changed under the hold
 
 	// The loop owns the rest.
-	locked   *merkle.Entry     // the version of the locked file when Declare was called
-	claim    locking.RequestID // of a shared hold that was regained
-	locking  bool              // the lock is being requested
-	asking   bool              // the peers were asked for their versions
-	asked    *barriers.Barrier // the barrier that follows those requests; nil: there is no peer
-	away     bool              // only a check-out has kept it valid, and it has no claim of its own since
+	locked  *merkle.Entry     // the version of the locked file when Declare was called
+	claim   locking.RequestID // of a shared hold that was regained
+	locking bool              // the lock is being requested
+	asking  bool              // the peers were asked for their versions
+	// asked passes when the peers have answered the request for their versions. It is nil if there is no peer.
+	asked *barriers.Barrier
+	// away says that only an offline lock has kept the hold valid, and it has got no claim of its own since.
+	away     bool
 	askAfter time.Time
 }
 
@@ -130,7 +134,8 @@ func (h *PathLock) noticeExpiry(now time.Time) (since time.Time, expired bool) {
 	return now, true
 }
 
-// AwaitRegain returns when h is valid or lost, or when neither is to be expected soon.
+// AwaitRegain waits for an expired lock to be reacquired. It returns when h is valid or lost, or when neither is to be
+// expected soon.
 func (h *PathLock) AwaitRegain(ctx context.Context) {
 	m := h.m
 	maxWait, cancel := timers.WithIdleTimeout(context.Background(), regainTimeout)
@@ -169,14 +174,15 @@ func (m *Manager) reacquireExpired(now time.Time) {
 	}
 }
 
-// regains reports whether the lock of a lost section may still return to its program.
+// regains reports whether the program that made the changes in s still has its expired lock, which may be reacquired.
 func (m *Manager) regains(s *fence.Section) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return slices.ContainsFunc(m.programs, func(h *PathLock) bool { return h.path == s.Lock && !h.Valid() })
 }
 
-// regain takes the next step for an expired lock.
+// regain takes the next step in reacquiring an expired lock: it requests the lock, asks the peers for their versions,
+// and then makes h valid again. If another node has changed the files, it gives the lock up.
 func (h *PathLock) regain(now time.Time) {
 	m, l := h.m, &h.reacquisition
 	switch {
@@ -199,7 +205,8 @@ func (h *PathLock) regain(now time.Time) {
 	}
 }
 
-// isOvertaken reports whether the section of h is overtaken, or has been resolved without h.
+// isOvertaken reports whether another node has continued without the changes that were made under h, or those changes
+// have already been dealt with as those of a lost lock.
 func (h *PathLock) isOvertaken() bool {
 	own := h.section.Load()
 	s := h.m.fences.Of(h.path)
@@ -219,10 +226,10 @@ func (h *PathLock) isChangedByPeer(path string) bool {
 	return e != nil && e.Kind != merkle.Dir && m.mayFollow(path, e, token)
 }
 
-// errExpiredAgain ends a request for an expired lock.
+// errExpiredAgain cancels the request that reacquires an expired lock, when this node loses its lease again.
 var errExpiredAgain = errors.New("locks are unavailable again")
 
-// requestAgain requests the lock on a worker.
+// requestAgain asks the lock table, on a worker, for a new grant of a program's lock that has no valid claim.
 func (h *PathLock) requestAgain() {
 	m, granted := h.m, false
 	h.reacquisition.locking = true

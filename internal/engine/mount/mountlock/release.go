@@ -15,19 +15,28 @@ import (
 // This file releases holds, the mount's locks on paths. A release ends only the hold's use of the lock. The node keeps
 // its delegation until another node asks for it, so the next write needs no message.
 //
-// The next holder must get all changes that were made under a hold, so a release has three steps:
+// The next holder must get all changes that were made under a hold, so the lock outlasts the mount's call:
 //
-//  1. End queues the hold, and returns at once.
-//  2. EndHolds waits until the watcher has reported all changes so far, and passes the hold to the loop.
-//  3. EndPublished drops the hold when those changes are published, and for a program's lock, delivered.
+//   1. The mount calls fusefs.PathLock.Release, which node/mounted.go passes to End.
+//   2. End queues the hold, and returns at once.
+//   3. EndHolds, on its own goroutine, waits until the watcher has reported all changes so far, for at most
+//      publishTimeout (5 seconds). It then passes the hold to the loop.
+//   4. EndPublished, on the loop, waits until those changes are published, again for at most publishTimeout. That time
+//      restarts while a locked file is being hashed. For a program's lock, it also waits until peers have the changes,
+//      or have made no progress for deliverTimeout (10 seconds).
+//   5. drop (use.go) unregisters the hold, and calls publishlock.Manager.EndUses, or EndShared for a shared hold.
+//   6. EndUses tells the lock service. When the last use of a path has ended, another node can get its lock.
+//
+// After a timeout the lock is released all the same, and a change that is published later may conflict.
 
 // released is the queue of PathLocks that are to end. Any goroutine may add to it.
 type released struct {
-	mu       sync.Mutex
-	list     []*PathLock
-	more     chan struct{}
-	gathers  bool        // a timer will call wake
-	flushing []*PathLock // those that were taken from list, and whose events are awaited
+	mu      sync.Mutex
+	list    []*PathLock
+	more    chan struct{}
+	gathers bool // a timer will call wake
+	// flushing has the holds that were taken from list, and wait for the watcher to report their changes.
+	flushing []*PathLock
 
 	scanned string // the file that Wrote has last passed to the loop, until its hold is released
 }
@@ -75,7 +84,8 @@ func (q *released) wake() {
 	}
 }
 
-// End releases the lock once all changes made under it are published. It does not wait for that.
+// End releases the lock once all changes made under it are published, or a timeout has passed. It does not wait for
+// that. The top of this file lists the steps.
 func (h *PathLock) End() {
 	if h.grant == nil {
 		h.endPrivacy()
@@ -98,7 +108,8 @@ func (h *PathLock) End() {
 	}
 }
 
-// pauseFor returns how long the end of a released hold may wait. The caller holds the mutex.
+// pauseFor returns how long End delays waking EndHolds for the released lock h, so that the watcher can batch events.
+// rushes says that the watcher is handling a flood of them. A program's lock is never delayed. The caller holds q.mu.
 func (q *released) pauseFor(h *PathLock, rushes bool) time.Duration {
 	scanned := q.scanned == h.path
 	q.scanned = ""
@@ -113,8 +124,8 @@ func (q *released) pauseFor(h *PathLock, rushes bool) time.Duration {
 	return 0
 }
 
-// EndHolds runs until ctx ends. It takes the holds that End has queued, waits for their events, and passes them to the
-// loop.
+// EndHolds runs until ctx ends. It takes the released locks that End has queued, waits until the watcher has reported
+// the changes under them, and passes them to the loop.
 func (m *Manager) EndHolds(ctx context.Context) {
 	for {
 		m.released.mu.Lock()
@@ -146,7 +157,8 @@ func (m *Manager) awaitEvents(ctx context.Context) {
 	_ = m.Events.Flush(ctx)
 }
 
-// endWhenPublished passes holds to EndPublished.
+// endWhenPublished passes released locks to the loop, which ends them when their changes are published, or after
+// publishTimeout.
 func (m *Manager) endWhenPublished(ctx context.Context, holds ...*PathLock) error {
 	for _, h := range holds {
 		h.until = time.Now().Add(publishTimeout)
@@ -165,7 +177,8 @@ const (
 // isAwaited reports whether a program has locked what the hold covers, so that another node may wait for it.
 func (h *PathLock) isAwaited() bool { return h.o.Guaranteed || h.section.Load() != nil }
 
-// checkInterval returns the time between two checks of the holds that are to end, with so many unsent changes.
+// checkInterval returns how often to check whether the released locks can end. unsent is the number of unpublished
+// changes.
 func (m *Manager) checkInterval(unsent int) time.Duration {
 	if unsent <= fewChanges || slices.ContainsFunc(m.ending, (*PathLock).isAwaited) {
 		return loop.PollInterval
@@ -173,8 +186,8 @@ func (m *Manager) checkInterval(unsent int) time.Duration {
 	return min(time.Duration(unsent+len(m.ending))*restPerChange, longestRest)
 }
 
-// EndPublished ends the holds whose changes are all published. A change that is held back delays the end only until
-// PathLock.until.
+// EndPublished ends the released locks whose changes are all published, and for a program's lock, have reached the
+// peers. A change that cannot be published delays the end only for publishTimeout.
 func (m *Manager) EndPublished(now time.Time) {
 	m.allowFastHolds(false)
 	if len(m.ending) == 0 {
@@ -202,8 +215,8 @@ func (m *Manager) EndPublished(now time.Time) {
 	m.Loop.WakeIn(interval)
 }
 
-// awaitsPublication reports whether a released hold waits for one of the unsent paths, which are sorted. The time that
-// a file takes to be read does not count.
+// awaitsPublication reports whether the released lock h must stay because it covers one of the unpublished paths in
+// unsent, which is sorted. Its timeout restarts while a locked file is being hashed.
 func (m *Manager) awaitsPublication(h *PathLock, unsent []string, now time.Time) (waits bool) {
 	for _, s := range h.scopes {
 		i, _ := slices.BinarySearch(unsent, s.Path)

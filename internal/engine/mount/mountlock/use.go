@@ -15,8 +15,9 @@ import (
 // This file grants a hold from the locks that this node already has, which needs no message, and keeps the lists of
 // holds. mountlock.go describes the whole life of a hold.
 
-// useNow is the fast path of use, for when no version and no lock is on its way to this node. It bypasses the loop, for
-// which a program that creates many files would otherwise wait each time.
+// useNow grants h under delegations that this node has, and reports whether it could. It works only while no version
+// and no lock is on its way to this node. It bypasses the loop, for which a program that creates many files would
+// otherwise wait each time.
 func (h *PathLock) useNow() bool {
 	m := h.m
 	if slices.ContainsFunc(h.scopes, func(s locking.Scope) bool { return m.Withholds(s.Path) }) {
@@ -27,15 +28,15 @@ func (h *PathLock) useNow() bool {
 	return m.fastPath && m.Loop.Context().Err() == nil && m.Locks.Guaranteed() && h.useAll()
 }
 
-// allowFastHolds updates fastPath. It is set when had says that a hold has just succeeded, and cleared while any lock
-// request, barrier or incoming version is pending.
+// allowFastHolds decides whether locks may be granted without asking the loop. That begins when had says that a lock
+// was just granted without any wait, and ends when a lock request, a barrier or an incoming version is pending.
 func (m *Manager) allowFastHolds(had bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.fastPath = (had || m.fastPath) && m.PublishLocks.Len()+m.Barriers.Len()+m.Host.CountIncoming() == 0
 }
 
-// ExpectVersions makes the next hold ask the loop, because a lock may soon bring versions.
+// ExpectVersions makes the next Acquire check on the loop for incoming versions, because a lock may soon bring some.
 func (m *Manager) ExpectVersions() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -75,7 +76,8 @@ func (m *Manager) pendingBarrier(scopes []locking.Scope) (last *barriers.Barrier
 	return last
 }
 
-// useAll begins a use of each scope of h, or of none, and registers h. The caller holds m.mu.
+// useAll marks each scope of h as in use under a lock that this node already has, and registers h. If one scope has no
+// lock, it marks none and returns false. The caller holds m.mu.
 func (h *PathLock) useAll() bool {
 	m := h.m
 	var token merkle.Token
@@ -123,8 +125,8 @@ func (h *PathLock) borrow(s locking.Scope) (locking.Token, bool) {
 	return locking.Token{}, false
 }
 
-// ReserveNewNames keeps the new names of locked files in use when a move is published. The mount hears of the move by
-// itself, and a peer could lock such a name before the mount has done so.
+// ReserveNewNames keeps the locks of the new names of programs' locked files on this node when a rename is published.
+// The mount notices the rename by itself, and a peer could lock a new name before the mount has done so.
 func (m *Manager) ReserveNewNames(from, to string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -145,7 +147,8 @@ func (m *Manager) ReserveNewNames(from, to string) {
 	}
 }
 
-// borrowAll borrows what it can, and returns that and the other scopes.
+// borrowAll lets h use the locks that local programs have on its scopes. It returns those scopes, and the others, which
+// still need a lock.
 func (h *PathLock) borrowAll() (borrowed, others []locking.Scope) {
 	h.m.mu.Lock()
 	defer h.m.mu.Unlock()
