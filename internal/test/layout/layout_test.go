@@ -46,7 +46,7 @@ var libraries = map[string][]string{
 	"github.com/huin/goupnp":                        {"internal/network/portmap"},
 	"github.com/jackpal/gateway":                    {"internal/network/portmap"},
 	"github.com/jackpal/go-nat-pmp":                 {"internal/network/portmap"},
-	"github.com/klauspost/compress/s2":              {"internal/engine/merge/basestore"},
+	"github.com/minio/minlz":                        {"internal/engine/merge/basestore"},
 	"github.com/klauspost/compress/zstd":            {"internal/engine/merge/basestore", "internal/store/format", "syncproto"},
 	"github.com/mattn/go-shellwords":                {"cmd/resonate"},
 	"github.com/minio/minio-go/v7":                  {"internal/store/s3"},

@@ -4,7 +4,7 @@
 // The store is only a cache, of bounded size. If a base is missing or damaged, the two versions are not merged. So the
 // store never calls fsync, and verifies the hash of everything it reads.
 //
-// Contents are compressed with S2, which takes a third of the time of zstd, and appended to the newest of a few segment
+// Contents are compressed with MinLZ, which is much faster than zstd, and appended to the newest of a few segment
 // files. When the store is too large, the oldest segment is deleted. docs/formats.md describes the format.
 package basestore
 
@@ -16,10 +16,9 @@ import (
 	"io/fs"
 	"maps"
 	"os"
-	"slices"
 	"sync"
 
-	"github.com/klauspost/compress/s2"
+	"github.com/minio/minlz"
 
 	"resonate/merkle"
 	"resonate/pkg/fs/durable"
@@ -206,10 +205,11 @@ func (s *Store) Put(texts []Text) error {
 		}
 		seen[keyOf(t.Hash)] = true
 		at := len(out)
-		out = slices.Grow(out, headerSize+s2.MaxEncodedLen(len(t.Data))) // so that Encode writes in place
-		packed := s2.Encode(out[at+headerSize:cap(out)], t.Data)
-		out = out[:at+headerSize+len(packed)]
-		h := header{hash: t.Hash, size: uint32(len(t.Data)), packed: uint32(len(packed)), offset: int64(at)}
+		var err error
+		if out, err = minlz.AppendEncoded(append(out, make([]byte, headerSize)...), t.Data, minlz.LevelFastest); err != nil {
+			return fmt.Errorf("cannot compress a merge base: %w", err)
+		}
+		h := header{hash: t.Hash, size: uint32(len(t.Data)), packed: uint32(len(out) - at - headerSize), offset: int64(at)}
 		h.put(out[at:])
 		heads = append(heads, h)
 	}

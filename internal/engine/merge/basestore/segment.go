@@ -10,8 +10,8 @@ import (
 	"path/filepath"
 	"strconv"
 
-	"github.com/klauspost/compress/s2"
 	"github.com/klauspost/compress/zstd"
+	"github.com/minio/minlz"
 
 	"resonate/merkle"
 	"resonate/pkg/fs/durable"
@@ -119,17 +119,16 @@ func damaged(cause error) error {
 	return fmt.Errorf("damaged, and treated as missing: %w: %w", cause, ErrAbsent)
 }
 
-// zstdMagic begins the texts that releases up to 0.8 have stored. An S2 block cannot begin so: its first element would
-// be a copy.
+// zstdMagic begins the texts that releases up to 0.8 have stored. A MinLZ block begins with a zero byte.
 const zstdMagic = "\x28\xb5\x2f\xfd"
 
 // unpack decodes a text. It allocates at most size bytes for it.
 func unpack(packed []byte, size int) ([]byte, error) {
 	if !bytes.HasPrefix(packed, []byte(zstdMagic)) {
-		if n, err := s2.DecodedLen(packed); err != nil || n != size {
-			return nil, s2.ErrCorrupt
+		if n, err := minlz.DecodedLen(packed); err != nil || n != size {
+			return nil, minlz.ErrCorrupt
 		}
-		return s2.Decode(make([]byte, size), packed)
+		return minlz.Decode(make([]byte, size), packed)
 	}
 	dec, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
 		zstd.WithDecoderMaxMemory(MaxText), zstd.WithDecodeAllCapLimit(true))
