@@ -39,7 +39,7 @@ type stage int
 const (
 	stageFound     stage = iota + 1 // the loop knows of it, by an event, the first scan, or a scan for lost events
 	stageRead                       // its content is read
-	stagePublished                  // it is in the tree, or held
+	stagePublished                  // it is in the tree, or held for approval
 	stageDelivered                  // it is in the tree, and the peers have it
 )
 
@@ -54,7 +54,7 @@ type waiter struct {
 	why error
 
 	// If sends is set, files that programs still have open for writing are read and sent as they are. A waiter for
-	// stageRead always does that.
+	// stageRead always has that done.
 	sends bool
 	// sent has the open files whose reading this waiter has already requested.
 	sent map[string]bool
@@ -67,15 +67,17 @@ type waiter struct {
 	majority *replication.Poll // if not nil, more than half of the nodes must store the path, instead of the connected peers
 	alone    bool              // it is no failure if no peer is connected that accepts changes
 	oneWay   bool              // the peers are not asked for their changes
-	call     *synccheck.Call   // the question to the peers; nil: it is not asked
-	scanned  bool              // the path was compared with the disk
-	asked    time.Time         // when the wait began
-	since    time.Time         // when all its changes were published here; zero: not yet
+	// call asks the peers to confirm that this node has their changes. It is nil until the waiter's changes are
+	// published.
+	call    *synccheck.Call
+	scanned bool      // the path was compared with the disk
+	asked   time.Time // when the wait began
+	since   time.Time // when all its changes were published here; zero: not yet
 }
 
 func (w *waiter) needsUnfinished() bool { return w.sends || w.upTo == stageRead }
 
-// What a waiter may wait for.
+// The reasons that a waiter gives while its changes have not reached their stage.
 var (
 	errScanning  = errors.New("the folder is still being scanned")
 	errComparing = errors.New("the folder is still being compared with the index")
@@ -83,8 +85,8 @@ var (
 	errUnsent    = errors.New("changes are not sent yet")
 )
 
-// await returns when the covered changes that were made before the call have reached a stage. It may be called before
-// Run, and waits for it. The loop must not call it.
+// await returns when the changes that were made before the call, at the paths that covers selects, have reached the
+// stage upTo. It may be called before Run, and waits for it. The loop must not call it.
 func (ip *inspector) await(ctx context.Context, covers func(string) bool, upTo stage) error {
 	return ip.awaitWith(ctx, &waiter{covers: covers, upTo: upTo})
 }
@@ -164,7 +166,8 @@ func (ip *inspector) missingFor(w *waiter) error {
 	return nil
 }
 
-// reads reports whether a covered file is being read, or about to be. A file that keeps changing does not count.
+// reads reports whether a file that covers selects is being read, or about to be. A file that keeps changing does not
+// count.
 func (ip *inspector) reads(covers func(string) bool) bool {
 	now := time.Now()
 	return ip.paths.any(mustScan, covers) || ip.paths.any(beingRead, func(path string) bool {
@@ -223,10 +226,10 @@ func (ip *inspector) AwaitRead(ctx context.Context, s locking.Scope) error {
 const (
 	slowestByte = 100 * time.Nanosecond // 10 MB/s
 	slowestFile = 20 * time.Millisecond
-	leastToRead = 5 * time.Second // however little there is
+	leastToRead = 5 * time.Second // the time that is allowed however little there is to read
 )
 
-// longestRead returns how long it may take to read the covered files that are being read now.
+// longestRead returns how long it may take to read the files that covers selects, and that are being read now.
 func (ip *inspector) longestRead(covers func(string) bool) time.Duration {
 	most := leastToRead
 	for path, h := range ip.paths.hashings() {

@@ -56,8 +56,9 @@ func (ip *inspector) firstBlocked(counts func(path string) bool) error {
 	return fmt.Errorf("%s: %s (%s)", first, p.Cause, remedy)
 }
 
-// precedes orders problems by path. Rule files and a full disk come first, because they cause other problems. A
-// metered connection comes last, because it is no failure.
+// precedes reports whether the problem at path a is shown before that at b. Rule files and a full disk come first,
+// because they cause other problems. A metered connection comes last, because it is no failure. Otherwise the paths
+// decide.
 func (ip *inspector) precedes(a, b string) bool {
 	if ruleA, ruleB := ip.at(a).is(badRules), ip.at(b).is(badRules); ruleA != ruleB {
 		return ruleA
@@ -75,7 +76,7 @@ func (ip *inspector) precedes(a, b string) bool {
 func (ip *inspector) blocksSync(path, at string) bool {
 	overlaps := func(scope string) bool { return folder.Below(at)(scope) || folder.Below(scope)(at) }
 	switch p := ip.at(path); {
-	case filepath.IsAbs(path): // this machine's own patterns
+	case filepath.IsAbs(path): // the file with this machine's own ignore patterns
 		return true
 	case p.is(badRules):
 		return overlaps(dirOf(path))

@@ -62,10 +62,12 @@ func (ip *inspector) Contents() syncproto.Source {
 	return ip.blocks.For(reader)
 }
 
-// Ignores reports whether a rule or a pattern keeps a file from being synced here. The selection does not count.
+// Ignores reports whether an ignore rule or one of this node's own patterns keeps a file from being synced here. A file
+// that is merely unselected does not count.
 func (ip *inspector) Ignores(path string) bool { return !ip.rules.MaySend(path) }
 
-// NeedsNoContent reports whether this node never fetches a file. It fetches an ignored one that git may track.
+// NeedsNoContent reports whether this node never fetches the file at path, because it ignores it. An ignored file that
+// git may track is fetched nevertheless.
 func (ip *inspector) NeedsNoContent(path string) bool {
 	return ip.Ignores(path) && !ip.rules.Unindexed(path, false)
 }

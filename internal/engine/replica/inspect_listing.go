@@ -44,7 +44,7 @@ func (ip *inspector) WriteListing(ctx context.Context, w io.Writer, exclude []st
 	return ip.writeListing(ctx, w, exclude, false)
 }
 
-// WriteListingForPeer is WriteListing for another machine.
+// WriteListingForPeer writes the listing of this folder for a dry run on another machine.
 func (ip *inspector) WriteListingForPeer(ctx context.Context, w io.Writer) error {
 	return ip.writeListing(ctx, w, nil, true)
 }

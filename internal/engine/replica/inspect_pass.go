@@ -66,7 +66,8 @@ func (ip *inspector) AfterPass(ctx context.Context, id string, since time.Time) 
 	return side, err
 }
 
-// repairsTime limits how long deliverRepairs waits. The next pass sends whatever is left.
+// repairsTime limits how long a pass waits for the peer to get the git refs that were repaired here. The next pass
+// sends whatever is left.
 const repairsTime = 30 * time.Second
 
 // deliverRepairs waits until the peer with that ID has the repairs of git repositories that were made here since a
@@ -94,7 +95,7 @@ func (ip *inspector) deliverRepairs(ctx context.Context, id string, since time.T
 	return left
 }
 
-// notApplied lists, on a send-only node, the changes of the peer with that ID.
+// notApplied lists the changes of the peer with that ID which this node has not applied because it is send-only.
 func (ip *inspector) notApplied(ctx context.Context, id string) (list []control.PassDifference, more int, err error) {
 	node, err := merkle.ParseNodeID(id)
 	if err != nil || ip.o.Mode != Send {
@@ -112,7 +113,8 @@ func (ip *inspector) notApplied(ctx context.Context, id string) (list []control.
 	return list, more, err
 }
 
-// notSent lists the held changes, and the user's paths that have a problem or whose contents are too deep.
+// notSent lists what a pass has not synced: the held changes, the user's paths that have a problem, and the directories
+// whose contents are nested too deeply.
 func (ip *inspector) notSent() (list []control.PassDifference) {
 	for path, h := range ip.paths.holds() {
 		cause := ip.describe(h).Cause

@@ -230,7 +230,7 @@ func (ip *inspector) progress() (_ *control.Progress, names progress.Names) {
 	return cmp.Or(receiving, sending, ip.reread.Report(now)), names
 }
 
-// arrived counts what has been received of the files that are not in place yet.
+// arrived counts the bytes that have been received of the incoming files that are not in place yet.
 func (ip *inspector) arrived() (p progress.Partial) {
 	for s := range ip.backlog.pending(arriving, nil) {
 		for _, in := range s.incoming {

@@ -28,12 +28,13 @@ type passTarget struct {
 	barrier *barriers.Barrier
 
 	paths map[string]*targetPath // those that have not arrived; nil: the target is not fixed yet
-	// stamps has the highest stamp of each node at the time when the target was fixed.
+	// stamps has the highest stamp of each node at the time when the set of paths was fixed. A path whose version has a
+	// later stamp is not added to the set.
 	stamps merkle.Vector
 }
 
-// A targetPath is one path of the target. It has arrived once the tree has the version that was first queued for it, or
-// a later one.
+// A targetPath is one of the paths that a sync pass has to receive. It has arrived once the tree has the version that
+// was first queued for it, or a later one.
 type targetPath struct {
 	first    merkle.Vector
 	current  *incoming
@@ -45,7 +46,7 @@ type targetPath struct {
 // sync", gives the path up.
 const maxReplaced = 5
 
-// PassTarget returns the target of a pass with the peer that has this ID.
+// PassTarget returns a function that reports what a sync pass still has to receive from the peer with this ID.
 func (ip *inspector) PassTarget(id string) control.PassTarget {
 	node, _ := merkle.ParseNodeID(id) // an address that was not reached has none, and no session either
 	t := &passTarget{ip: ip, peer: node}
@@ -67,14 +68,14 @@ func (t *passTarget) isAnnounced() bool {
 	return false
 }
 
-// check reports how many paths are still to arrive. With fix, it first fixes the target if the peer has announced its
-// changes.
+// check reports how many paths are still to arrive. If fix is set and the peer has announced all its changes, it first
+// fixes the set of paths that the pass waits for.
 func (t *passTarget) check(fix bool) (a control.Arrivals) {
 	ip := t.ip
 	if p := ip.peers[t.peer]; p != nil && ip.replication.LeftOutAt(p) != nil {
 		a.Unconcerned = ip.needsUser(p, "") == nil
 	}
-	if ip.peers[t.peer] != t.asked { // what the last session had announced is dropped
+	if ip.peers[t.peer] != t.asked { // the peer has reconnected, so its earlier announcements are dropped
 		t.paths = nil
 	}
 	if t.paths == nil && fix && t.isAnnounced() {
@@ -107,7 +108,8 @@ func (t *passTarget) check(fix bool) (a control.Arrivals) {
 	return a
 }
 
-// update drops the paths that have arrived, adds those that belong to the target, and counts the replaced versions.
+// update drops the paths that have arrived, and adds the newly queued ones whose versions have no stamp later than
+// t.stamps. It also counts the downloads that newer versions have replaced.
 func (t *passTarget) update() {
 	ip := t.ip
 	maps.DeleteFunc(t.paths, func(path string, p *targetPath) bool {

@@ -100,8 +100,9 @@ func (ip *inspector) wait(ctx context.Context, w *waiter) error {
 	}
 }
 
-// withWait returns the reason for a waiter's timeout. If an incoming version is waiting at a covered path, here or at a
-// peer, it adds what that version waits for. The reason for an unpublished local change is already complete.
+// withWait returns the reason for a waiter's timeout. If an incoming version is waiting at one of the waiter's paths,
+// here or at a peer, it adds what that version waits for. The reason for an unpublished local change is already
+// complete.
 func (ip *inspector) withWait(ctx context.Context, w *waiter) error {
 	if w.why == nil || w.since.IsZero() {
 		return w.why
@@ -115,7 +116,8 @@ func (ip *inspector) withWait(ctx context.Context, w *waiter) error {
 	return w.why
 }
 
-// explainTimeout limits how long withWait may take. It is short because the caller's deadline has already passed.
+// explainTimeout limits how long it may take to find the reason why a wait has timed out. It is short because the
+// caller's deadline has already passed.
 const explainTimeout = 250 * time.Millisecond
 
 // waitForUnit is like wait, but for an SQLite database it also waits for the journals, which may hold the last commits.
@@ -144,7 +146,7 @@ func waitEnded(ctx context.Context, err error) error {
 	return err
 }
 
-// unsettledFor returns why a covered change may still be unpublished, or nil if all are published.
+// unsettledFor returns why a change at the waiter's paths may still be unpublished, or nil if all are published.
 func (ip *inspector) unsettledFor(w *waiter) error {
 	if !w.scanned && ip.scanner.scanIsDue() {
 		return errComparing
@@ -226,8 +228,8 @@ func (ip *inspector) undelivered(w *waiter) error {
 	return ip.undownloaded(w.covers)
 }
 
-// undownloaded returns an error if a covered path is in the tree and belongs on this disk, but has not arrived, as
-// after a pin. No peer knows of such a download.
+// undownloaded returns an error if a path that covers selects is in the tree and belongs on this disk, but has not
+// arrived, as after a user has pinned it. No peer knows that this download is due.
 func (ip *inspector) undownloaded(covers func(string) bool) error {
 	for path, p := range ip.paths.with(inbound) {
 		if in := p.first(); in.own && covers(path) && !ip.backlog.isOnlyDemanded(in) {
@@ -249,7 +251,8 @@ func (w *waiter) lacks(p *peer) string {
 	return why
 }
 
-// whyUnsent returns why the covered changes are not sent yet. It names one, preferably one with a problem.
+// whyUnsent returns why the changes at the paths that covers selects are not sent yet. It names one, preferably one
+// with a problem.
 func (ip *inspector) whyUnsent(covers func(string) bool) error {
 	for path, p := range ip.paths.with(troubled) {
 		if p.is(changedHere|beingRead) && covers(path) {

@@ -57,8 +57,8 @@ func (h syncCheckHost) AwaitTaken(ctx context.Context, p *peer, path string) err
 	return w.why
 }
 
-// unappliedRules returns an error while a covered ignore file from p is not applied yet. Its rules may add files that
-// this node has to download.
+// unappliedRules returns an error while an ignore file from p, at one of the waiter's paths, is not applied yet. Its
+// rules may add files that this node has to download.
 func (h syncCheckHost) unappliedRules(w *waiter, p *peer) error {
 	for path, at := range h.ip.paths.with(inbound) {
 		if _, affects := h.ip.rules.DependOn(path); affects && slices.Contains(at.first().from, p) && w.covers(path) {
@@ -97,7 +97,7 @@ func (h syncCheckHost) isLocking(w *waiter) bool {
 	return false
 }
 
-// untaken returns why p does not have the covered changes yet, or nil.
+// untaken returns why p does not have the changes at the waiter's paths yet, or nil.
 func (h syncCheckHost) untaken(w *waiter, p *peer) error {
 	ip := h.ip
 	if p.SendOnly {

@@ -19,7 +19,8 @@ import (
 // noticeable is how long a path has to wait before it is listed. Most waits are over in milliseconds.
 const noticeable = time.Second
 
-// A waitKey has the cheap facts that paths with the same wait share.
+// A waitKey is equal for paths that wait for the same thing. It has only facts that are cheap to get, so that thousands
+// of paths can be grouped by it.
 type waitKey struct {
 	incoming bool
 	why      reconcile.Reason
@@ -41,9 +42,9 @@ type waitingPaths map[waitKey][]string
 
 func (w waitingPaths) add(k waitKey, path string) { w[k] = append(w[k], path) }
 
-// addIncoming adds the covered paths at which a peer's version has been waiting for a noticeable time. Downloads are
-// shown as progress, and failures as problems, except that of an open file. soon reports whether younger versions are
-// waiting too.
+// addIncoming adds to w the paths that covers selects, and at which a peer's version has been waiting for a noticeable
+// time. It leaves out downloads, which are shown as progress, and failures other than an open file, which are shown as
+// problems. soon reports whether younger versions are waiting too.
 func (ip *inspector) addIncoming(w waitingPaths, covers func(string) bool, now time.Time) (soon bool) {
 	for path, p := range ip.paths.with(inbound) {
 		switch in := p.first(); {
@@ -96,7 +97,8 @@ func (ip *inspector) addOutgoing(w waitingPaths, covers func(string) bool, now t
 	addUnread(reconcile.ForWriter, slices.DeleteFunc(ip.paths.sorted(unsteady), unfinished.Has))
 }
 
-// explainGroups returns the groups that really wait, the largest first, and at most syncproto.MaxWaits of them.
+// explainGroups finds out what each group of paths in w waits for, by examining its first path. It returns the groups
+// that really wait, the largest first, and at most syncproto.MaxWaits of them.
 func (ip *inspector) explainGroups(w waitingPaths, now time.Time) (groups []waitGroup) {
 	for _, paths := range w {
 		slices.Sort(paths)

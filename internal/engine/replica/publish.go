@@ -15,9 +15,9 @@ import (
 // This file has the last stage of publishing: it makes the versions of changes that no longer have to wait, and
 // announces them. publisher.go lists the earlier stages.
 
-// publishAll publishes changes as one operation, under one stamp and the given lock token. The changes of a set go out
-// as one batch, unless they are too many. If no stamp can be reserved, all changes return to the path table and are
-// retried.
+// publishAll publishes changes as one operation, under one stamp and the given lock token. If peers must apply them
+// together, they go out as one batch, unless they are too many. If no stamp can be reserved, all changes return to the
+// path table and are retried.
 func (pb *publisher) publishAll(out []*change, token merkle.Token) {
 	if len(out) == 0 {
 		return
@@ -106,9 +106,13 @@ func (pb *publisher) publish(c *change, op operation) {
 	if op = pb.rankByLocks(c, op); pb.publishRebased(c, op) {
 		return
 	}
-	// The new version normally builds on old, the synced version. But a peer's version may have arrived while a program
-	// had an earlier one loaded, and that program's save must not count as its successor: see publish_stalesave.go. So
-	// synced is what the new version builds on, and is nil if that is not known.
+	// Ordinarily the new version builds on old, the version in the tree. Then unseen and stale are false, opened is
+	// nil, and nothing happens before reconcile.Publish below.
+	//
+	// The code up to there is for a program that had loaded an earlier version when old arrived. Its save must not
+	// count as the successor of old (publish_stalesave.go). unseen says that the save is known not to have seen old,
+	// and stale that its text or the file's access times show so. opened is the version that the program had loaded, if
+	// that is known. synced is what the new version builds on, and is nil if that is not known.
 	old := pb.tree.Get(c.path)
 	synced, unseen := old, pb.isConcurrentSave(c)
 	var opened *merkle.Entry
@@ -124,6 +128,7 @@ func (pb *publisher) publish(c *change, op operation) {
 		pb.editors.NoteLoaded(c.path)
 	}
 	unseen = unseen || stale && old.Version.Origin().Node == pb.self
+	// The save has not seen old, so old is queued like a peer's version, and the two are merged or both kept.
 	if pb.closeToOpen.Saved(c.path); unseen {
 		for _, in := range pb.at(c.path).incoming {
 			in.own = false

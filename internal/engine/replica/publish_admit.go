@@ -24,13 +24,13 @@ const (
 	// forMove is for a move from the first path to the second. It needs no locks if the deletion of the first path
 	// would need none.
 	forMove
-	// forMount is for a move under a PathLock of the mount. That has no lock if the leader or the holder is away, so
-	// missing locks are tolerated unless the partition policy is ReadOnly.
+	// forMount is for a move that a program makes in the mount, under a PathLock. A PathLock has no cluster lock if the
+	// leader or the holder is away, so missing locks are tolerated unless the partition policy is ReadOnly.
 	forMount
 )
 
-// A lockProof shows that this node may publish. After publishing, its owner must pass uses to publishlock's EndUses, or
-// the delegations could never be recalled.
+// A lockProof describes the locks under which changes are about to be published. After publishing, its owner must pass
+// uses to publishlock's EndUses, or the delegations could never be given to another node.
 type lockProof struct {
 	token merkle.Token    // the highest token of the locks; zero: there is no lock
 	uses  []locking.Scope // the delegations in use, which cannot be recalled until EndUses
@@ -40,8 +40,8 @@ func (t *lockProof) add(other lockProof) {
 	t.token, t.uses = mountlock.Higher(t.token, other.token), append(t.uses, other.uses...)
 }
 
-// admit reports whether the locks allow publishing paths now, and marks those locks as in use. It requests no lock. If
-// ok is false, the proof is empty. It is also empty if the publication may go ahead without locks.
+// admit reports whether the locks allow publishing paths now, and marks those locks as in use. It requests no lock. t
+// describes the locks. It is empty if ok is false, or if the publication may go ahead without locks.
 func (pb *publisher) admit(kind admission, paths ...string) (t lockProof, ok bool) {
 	state := pb.publishLocks.LastState() // publishAmong has just refreshed the state.
 	if kind != forChange {

@@ -54,9 +54,9 @@ func (pb *publisher) reusesName(path string, tombstone *merkle.Entry) bool {
 	})
 }
 
-// stemsFromSynced reports whether the file of c, which was renamed from the path of the deletion gone, derives from the
-// synced version of that path. It does not if it is an unrelated file that had taken the old name, or a save that has
-// not seen the synced version.
+// stemsFromSynced is for a renamed file: gone is the deletion of its old name, and c the change at its new one. It
+// reports whether the file derives from the synced version of the old name. It does not if it is an unrelated file that
+// had taken that name, or a save that has not seen the synced version.
 func (pb *publisher) stemsFromSynced(gone, c *change) bool {
 	recorded := pb.catalog.CurrentDisk(gone.path)
 	same := pb.folder.Same(recorded, c.path, c.disk).Or(recorded.Inode == c.disk.Inode)

@@ -14,8 +14,9 @@ import (
 // The new file thereby becomes an edit of the moved one. Peers get both names in one batch. Only a peer that has
 // changed the file itself follows the note, to take its change to the new name.
 
-// enterEditedMoves finds the files in a set that were both edited and renamed, and moves them in the tree. It first
-// publishes the new directories that their new names need, and returns the set without those.
+// enterEditedMoves finds the files that were both edited and renamed among changes that are published together, and
+// moves them in the tree. It first publishes the new directories that their new names need, and returns set without
+// those.
 func (pb *publisher) enterEditedMoves(set []*change, token merkle.Token) []*change {
 	if !slices.ContainsFunc(set, func(c *change) bool { return c.newName != "" }) {
 		return set
@@ -54,8 +55,8 @@ func (pb *publisher) enterEditedMoves(set []*change, token merkle.Token) []*chan
 	return set
 }
 
-// isEditedMove reports whether the new file c is an edited state of the file whose deletion is gone, and whether the
-// tree allows the move.
+// isEditedMove reports whether the new file c is an edited state of the file that the change gone deletes, and whether
+// the tree allows the move from the one path to the other.
 func (pb *publisher) isEditedMove(gone, c *change) bool {
 	e := pb.tree.Get(gone.path)
 	if !e.Live() || e.Kind != merkle.File || c.attrs.Kind != merkle.File || pb.catalog.CurrentDisk(gone.path).Kind != merkle.File {

@@ -71,10 +71,11 @@ func (h publishLocksHost) Waive(covers func(string) bool) {
 	}
 }
 
-// rankByLocks adjusts the token of op for one change, so that the holder of an explicit lock wins any conflict of the
-// file. The holder's own change gets the flag Locked, and gets the lock's token even while this node is cut off.
-// Another node's change that has not seen the holder's version gets no token. It was made while the holder had the file
-// locked, and the later token under which it is published would let it win.
+// rankByLocks adjusts the lock token of op for one change. The higher token wins a conflict, and that must be the token
+// of a user who holds an explicit lock on the file. So the holder's own change gets the flag Locked, and gets the
+// lock's token even while this node is cut off. A change here that has not seen the version of a holder on another node
+// gets no token. It was made while the holder had the file locked, and the later token under which it is published
+// would let it win.
 func (pb *publisher) rankByLocks(c *change, op operation) operation {
 	if c.attrs == nil || c.attrs.Kind == merkle.Dir || c.cause != reconcile.Edited {
 		return op

@@ -26,8 +26,9 @@ import (
 // A pair becomes a move only if peers may show the synced content under the new name, and if the conditions in
 // publish_move.go hold. Until then, a name may have a provisional change: a placeholder for which no file is read.
 
-// matchRenames gives each undecided pair its route. It then scans the paths that have waited for those decisions, and
-// repeats, because that scan may find further pairs.
+// matchRenames decides for each newly detected rename whether it is published as one move, or as a deletion and a
+// creation. It then scans the paths that have waited for those decisions, and repeats, because that scan may find
+// further renames.
 func (pb *publisher) matchRenames() {
 	for more := true; more; {
 		pb.approvals.triageFound()
@@ -49,7 +50,8 @@ func (pb *publisher) matchRenames() {
 	}
 }
 
-// route decides how a pair is published. A pair inside a directory whose move still waits stays undecided.
+// route decides whether the rename p is published as one move, or as a deletion and a creation. A rename inside a
+// directory whose move still waits stays undecided.
 func (pb *publisher) route(p *renames.Pair) {
 	outer := pb.renames.Enclosing(p)
 	if outer.MayMove() {
@@ -94,17 +96,17 @@ func (pb *publisher) route(p *renames.Pair) {
 	}
 }
 
-// mayHideWrite reports whether the file of a pair may have been written as well as renamed, although its size and mtime
-// are unchanged. That is so if it is unread and has a new ctime, and no event of its own shows that the rename alone
-// caused the new ctime.
+// mayHideWrite reports whether the file of the rename p may have been written too, although its size and mtime are
+// unchanged. That is so if it is unread and has a new ctime, and no event of its own shows that the rename alone caused
+// the new ctime.
 func (pb *publisher) mayHideWrite(p *renames.Pair) bool {
 	gone, at := pb.at(p.From).change, pb.at(p.To)
 	unread := p.Kind == merkle.File && !p.Edited && at.is(provisional)
 	return unread && (gone.early || gone.withTree) && pb.catalog.Record(p.From).CTime != at.change.ctime
 }
 
-// keepsContent reports whether peers may show the synced content of a pair under its new name. proven is true if the
-// file is known to have that content, so that it need not be hashed after the move.
+// keepsContent reports whether peers may show the synced content of the renamed path under its new name. proven is true
+// if the file is known to have that content, so that it need not be hashed after the move.
 func (pb *publisher) keepsContent(p *renames.Pair) (keeps, proven bool) {
 	e, at := pb.tree.Get(p.From), pb.at(p.To)
 	switch {
@@ -146,8 +148,8 @@ func (pb *publisher) leftWithSelection(path string) bool {
 }
 
 // explainOrigins finds out whether missing files were deleted or renamed. The event of a new name may come later than
-// that of the old one. So it has the watcher deliver all pending events, in the background, and then tells the matcher
-// that the inodes which were missing before that call need not wait any longer.
+// that of the old one. So it has the watcher deliver all pending events, in the background, and then tells package
+// renames that the files which were missing before that call need not wait for a new name any longer.
 func (pb *publisher) explainOrigins() {
 	if pb.syncingWatcher {
 		return

@@ -13,8 +13,9 @@ import (
 // This file has the conditions for publishing a rename as a move, which is one operation. publish_match.go explains the
 // whole way of a rename.
 
-// isMovable reports whether the disk and the tree still allow a pair to be published as a move. The file may have been
-// written since, but only if the file system proves that it is the same file, and not a new one with a reused inode.
+// isMovable reports whether the disk and the tree still allow the rename p to be published as one move. The file may
+// have been written since, but only if the file system proves that it is the same file, and not a new one with a reused
+// inode.
 func (pb *publisher) isMovable(p *renames.Pair) bool {
 	now, err := pb.root.Lstat(p.To)
 	if err != nil || !pb.hasLeftName(p) || now.Inode != p.Inode || !pb.mayMove(p.From, p.To) {
@@ -28,8 +29,8 @@ func (pb *publisher) isMovable(p *renames.Pair) bool {
 	return pb.folder.Same(was, p.To, folder.DiskOf(now)).Or(alike)
 }
 
-// hasLeftName reports whether the pair's file or directory is still recorded and synced under its old name, and a
-// pending change says that it is gone from there.
+// hasLeftName reports whether the file or directory of the rename p is still recorded and synced under its old name,
+// and a pending change says that it is gone from there.
 func (pb *publisher) hasLeftName(p *renames.Pair) bool {
 	was := pb.catalog.CurrentDisk(p.From)
 	synced := was.Inode == p.Inode && was.Kind == p.Kind && pb.tree.Kind(p.From) == p.Kind

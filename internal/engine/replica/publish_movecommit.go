@@ -56,7 +56,7 @@ func (pb *publisher) commitMove(from, to string, token merkle.Token) {
 	pb.announceTreeOp(op, nil)
 	m := pb.renames.Leaving(from)
 	pb.unflushed.add(to, len(pb.peers) == 0 || m != nil && m.Trigger == changecheck.ByScan)
-	// A large tree that a scan has found moved is worth a flush of its own, so that its message can go out now.
+	// A large tree that a scan has found moved is worth its own flush to disk, so that its message can go out now.
 	if m != nil && m.Trigger == changecheck.ByScan && pb.isLargeTree(from) && len(pb.peers) > 0 {
 		pb.flushRenames()
 	}
@@ -92,14 +92,14 @@ func (pb *publisher) endOwnMove(op *treeOp) {
 	pb.log.Debug("published a move", "from", op.from, "to", op.to)
 }
 
-// leavesNote reports whether a local move gets a note, by which peers can repeat it later. It needs none if no peer can
-// know the old name.
+// leavesNote reports whether a local move gets a move note in the tree, by which peers can repeat it later. It needs
+// none if no peer can know the old name.
 func (pb *publisher) leavesNote(from, to string) bool {
 	return len(pb.members) > 0 && moves.LeavesNote(from, to) && !pb.bases.IsUnknownToPeers(from)
 }
 
-// enterOwnMove makes a local move in the tree, and adds its note if it has one. Recovery also calls it for a peer's
-// move that has no note.
+// enterOwnMove makes a local move in the tree, and adds its move note if it gets one. Crash recovery also calls it for
+// a peer's move that has no note.
 func (pb *publisher) enterOwnMove(op *treeOp) {
 	if op.noted {
 		op.note = pb.notes.NewNote(op.from, op.to, op.by)

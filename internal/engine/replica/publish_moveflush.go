@@ -30,7 +30,8 @@ func (u *unflushedRenames) add(path string, late bool) {
 	u.dirs[cmp.Or(dirOf(path), ".")], u.late = true, u.late || late
 }
 
-// flushRenames logs this node's new state and flushes the directories of all unflushed renames.
+// flushRenames makes the published local renames durable: it logs this node's new state, and flushes their directories
+// to disk.
 func (pb *publisher) flushRenames() {
 	if len(pb.unflushed.dirs) == 0 {
 		return
@@ -42,9 +43,10 @@ func (pb *publisher) flushRenames() {
 	pb.unflushed = unflushedRenames{}
 }
 
-// flushLateRenames flushes the late renames as soon as a peer is connected, before it hears of them. After a power loss
-// this node would otherwise publish the same move again under a new stamp, which the peer's changes that followed the
-// first move have not seen. A commit of the index makes all renames durable, so it clears the list.
+// flushLateRenames flushes renames to disk before a connected peer hears of them, if one was published while no peer
+// was connected or was found by a scan. After a power loss this node would otherwise publish the same move again under
+// a new stamp, which the peer's changes that followed the first move have not seen. A commit of the index makes all
+// renames durable, so it clears the list.
 func (pb *publisher) flushLateRenames() {
 	if committed := pb.catalog.DirtyCount() == 0 && !pb.catalog.Committing(); committed {
 		pb.unflushed = unflushedRenames{}

@@ -19,8 +19,8 @@ import (
 // A move that cannot be published as one operation falls back to deletions and creations. Either way, its target is
 // scanned afterwards, which finds what the user has changed there meanwhile.
 
-// maxMoveWait is how long a move waits for other changes before it is published in parts. The timeout breaks a
-// deadlock: those changes may in turn wait for paths of the move, as in a git repository.
+// maxMoveWait is how long a move waits for other changes before it is published as deletions and creations. The timeout
+// breaks a deadlock: those changes may in turn wait for paths of the move, as in a git repository.
 const maxMoveWait = 10 * time.Second
 
 // successorTime is how long the move of a directory waits to see whether another entry takes over its old name, as with
@@ -76,7 +76,8 @@ func (pb *publisher) publishReadyMoves(now time.Time) {
 	}
 }
 
-// endMove sets the final route of a move that no longer waits, and scans the paths that the outcome affects.
+// endMove records whether a move that no longer waits was published, or becomes deletions and creations. It scans the
+// paths that the outcome affects.
 func (pb *publisher) endMove(m *renames.Pair, outcome moveOutcome) {
 	if outcome != movePublished {
 		if pb.paths.foundGone(m.From) {
@@ -103,8 +104,8 @@ func (pb *publisher) endMove(m *renames.Pair, outcome moveOutcome) {
 }
 
 // manyEdited reports whether so many of the moved files were also rewritten that they may be a burst, as after
-// ransomware. They are then published in parts, so that the burst check sees their deletions. As moves, they would
-// rename the peers' files before anything is held.
+// ransomware. They are then published as deletions and new files, so that the burst check sees the deletions. As moves,
+// they would rename the peers' files before anything is held for approval.
 func (pb *publisher) manyEdited(moves []*renames.Pair) bool {
 	w := reconcile.Waiting{Total: pb.review.Files}
 	for _, m := range moves {
@@ -230,8 +231,8 @@ func (pb *publisher) awaitsPeersScan(now time.Time) bool {
 }
 
 // reviewFirstScan lets package firstscan judge the changes that the first scan has found. It waits for the pending
-// moves, because moved files would count as deletions. Once all files are hashed, it also ends the state that follows a
-// crash.
+// moves, because moved files would count as deletions. Once all files are hashed, it also clears the flag unclean,
+// which a start after a power loss sets.
 func (pb *publisher) reviewFirstScan(now time.Time) {
 	if pb.movesDueSoon() {
 		return

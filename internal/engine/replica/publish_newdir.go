@@ -14,15 +14,15 @@ import (
 // under one lock and one stamp, without a change for each. A file becomes an ordinary change only if it needs special
 // handling, or if its directory has to wait.
 
-// collectSubtrees publishes the subtrees whose reading has finished since the last turn.
+// collectSubtrees publishes the new directories whose files have been read since the last turn.
 func (pb *publisher) collectSubtrees() {
 	for t := range pb.scanner.finishedSubtrees {
 		pb.subtreeRead(t)
 	}
 }
 
-// subtreeRead publishes a subtree whose files have all been read. The files that cannot be grafted become ordinary
-// changes.
+// subtreeRead publishes the new directories in t, whose files have all been read. The files that cannot enter the tree
+// together with their directories become ordinary changes.
 func (pb *publisher) subtreeRead(t *subtree) {
 	dirs := make(map[string]bool, len(t.portions))
 	for _, p := range t.portions {
@@ -46,15 +46,15 @@ func (pb *publisher) subtreeRead(t *subtree) {
 	}
 }
 
-// mayPublishWhole reports whether the shortcut may be used for dirs, and none of them still waits for more of its
-// files. It does not check the locks.
+// mayPublishWhole reports whether the new directories dirs may be published together with their files, without a change
+// for each file, and none of them still waits for more of its files. It does not check the locks.
 func (pb *publisher) mayPublishWhole(dirs ...string) bool {
 	gathers := func(dir string) bool { return pb.at(dir).change.gathers() }
 	return pb.allows(publishWhole, dirs...) && !slices.ContainsFunc(dirs, gathers)
 }
 
-// graft publishes files of a subtree under one stamp. plain has their indexes in t.Results, in ascending order. It
-// returns the indexes of the files that it has not published.
+// graft publishes files of the new directories in t under one stamp, without a change for each. plain has their indexes
+// in t.Results, in ascending order. It returns the indexes of the files that it has not published.
 func (pb *publisher) graft(t *subtree, plain []int, token merkle.Token) (left []int) {
 	op, err := pb.begin(token)
 	if err != nil || pb.root.At("publish") != nil {
@@ -71,8 +71,9 @@ func (pb *publisher) graft(t *subtree, plain []int, token merkle.Token) (left []
 	return left
 }
 
-// graftDir does the work of graft for the files of one directory, whose indexes are jobs. It publishes none unless the
-// directory itself is published. The small files are stored and announced as one bundle.
+// graftDir publishes the files of one new directory, whose indexes in t.Results are jobs, and returns the indexes of
+// those that it has left out. It publishes none unless the directory itself is published. The small files are stored
+// and announced as one bundle.
 func (pb *publisher) graftDir(t *subtree, p portion, jobs []int, op operation) (left []int) {
 	dir := p.path
 	if len(jobs) == 0 || !pb.tree.Get(dir).IsDir() || pb.catalog.CurrentDisk(dir).Kind != merkle.Dir || pb.at(dir).is(changedHere|onHold) {

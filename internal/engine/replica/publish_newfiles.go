@@ -29,12 +29,13 @@ const (
 	newFilesPoll = 100 * time.Millisecond
 	// maxWaitForOpenFile limits the wait for a file that is still open, because a recording may go on for hours.
 	maxWaitForOpenFile = 10 * time.Minute
-	// maxWaitForEdit limits the wait for a paused edit. The pause is shorter, but the edit may then wait for its lock.
+	// maxWaitForEdit limits a deletion's wait for an edit that the watcher delays. That delay is shorter, but the edit
+	// may then wait for its lock.
 	maxWaitForEdit = 10 * time.Second
 )
 
-// A newFileOrder decides during one publishPass which changes wait for new files. It lists those files at most once,
-// when the first change needs them.
+// A newFileOrder decides, during one attempt to publish, which deletions and symbolic links must wait for earlier new
+// files. It lists those files at most once, when the first change needs them.
 type newFileOrder struct {
 	pb  *publisher
 	now time.Time
@@ -62,8 +63,9 @@ type deletionKey struct {
 	withOpen bool
 }
 
-// awaited returns what c waits for under the rules of this file, or the zero Wait. A change that has waited is released
-// one turn after the last awaited file, so that it is also announced after that file.
+// awaited returns the wait of c, if it is a deletion or a symbolic link that must not overtake an earlier new file,
+// edit or link. Otherwise it returns the zero Wait. A change that has waited is released one turn after the last
+// awaited file, so that it is also announced after that file.
 func (o *newFileOrder) awaited(c *change) (w reconcile.Wait) {
 	if o.isPlainDeletion(c) {
 		w = o.awaitedByDeletion(c)
@@ -83,9 +85,9 @@ func (o *newFileOrder) awaited(c *change) (w reconcile.Wait) {
 	return w
 }
 
-// isPlainDeletion reports whether c is a deletion that may have to wait for new files. A deletion in a set or by a
-// command does not, because it is published together with its replacement. Nor does that of an editor's lock file or a
-// journal.
+// isPlainDeletion reports whether c is a deletion that may have to wait for new files. One that belongs to a rename, a
+// replaced directory or a command does not, because it is published together with its replacement. Nor does that of an
+// editor's lock file or a journal.
 func (o *newFileOrder) isPlainDeletion(c *change) bool {
 	return c.attrs == nil && c.set == nil && !c.ofCommand && !o.pb.backlog.endsUse(c.path)
 }
@@ -105,13 +107,14 @@ func (o *newFileOrder) awaitedByLink(c *change, target string) (none reconcile.W
 	return none
 }
 
-// awaitedByDeletion returns the wait of the deletion c for a link, a paused edit or a new file, or the zero Wait.
+// awaitedByDeletion returns the wait of the deletion c for a link, a new file, or an edit whose events the watcher
+// delays. It returns the zero Wait if there is none.
 func (o *newFileOrder) awaitedByDeletion(c *change) reconcile.Wait {
 	if o.deletions == nil {
 		o.deletions = make(map[deletionKey]reconcile.Wait)
 		o.listUnsent()
 	}
-	// The deletion has not joined a run, because it was found during this pass. The next turn judges it.
+	// The deletion was found after listUnsent had counted the deletions, so the next turn judges it.
 	if c.run == nil {
 		return reconcile.Wait{For: reconcile.ForUnsentFiles}
 	}
@@ -138,7 +141,8 @@ func (o *newFileOrder) awaitedByDeletion(c *change) reconcile.Wait {
 	return w
 }
 
-// awaitedEdit returns the wait of a deletion for a paused edit, if it has one, and prioritizes that edit.
+// awaitedEdit returns the wait of the deletion c for an earlier edit whose events the watcher delays, or the zero Wait.
+// It asks the watcher to report that edit sooner.
 func (o *newFileOrder) awaitedEdit(c *change) (none reconcile.Wait) {
 	i, left := slices.IndexFunc(c.edits, o.pb.isComing), maxWaitForEdit-o.now.Sub(c.dueSince)
 	if i < 0 || left <= 0 {

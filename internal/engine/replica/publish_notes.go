@@ -13,8 +13,8 @@ import (
 // a creation, so that a node can list a split: a file that has both names, because a peer has edited it under the old
 // one. Package moves explains notes.
 
-// noteMoveInParts leaves a note of a rename that is not published as one operation. A file needs that note only if
-// locks are in use, because the rename may then have to be undone: see publish_undo.go.
+// noteMoveInParts leaves a move note for a rename that is published as deletions and creations. A file needs that note
+// only if locks are in use, because the rename may then have to be undone: see publish_undo.go.
 func (pb *publisher) noteMoveInParts(from, to string) {
 	needed := pb.tree.Get(from).IsDir() || pb.locks != nil && pb.sharesLocks()
 	if needed && pb.o.Mode != Receive && pb.leavesNote(from, to) {
@@ -23,7 +23,7 @@ func (pb *publisher) noteMoveInParts(from, to string) {
 }
 
 // maxTempFileAge is the age up to which a file that not all members have seen may be the temporary file of a save. Its
-// rename then leaves no note.
+// rename then leaves no move note.
 const maxTempFileAge = time.Minute
 
 // noteRenamedTo records the new name to in the pending deletion of from. It does so only if the rename is no plain
@@ -53,7 +53,8 @@ func (pb *publisher) renamesToNote(out []*change) (list []*change) {
 	return list
 }
 
-// noteRenamedFiles leaves a note for each deletion that renamesToNote has returned and that is now published.
+// noteRenamedFiles leaves a move note with the new name for each of deletions that is now published. They are the old
+// names of renamed files, which renamesToNote has returned.
 func (pb *publisher) noteRenamedFiles(deletions []*change) {
 	for _, c := range deletions {
 		if pb.at(c.path).change == c { // The deletion could not be published.
@@ -65,8 +66,9 @@ func (pb *publisher) noteRenamedFiles(deletions []*change) {
 	}
 }
 
-// publishNotices publishes the pending notices of splits. They tell the peers which removed names have come back, and
-// which of those a user has chosen to keep.
+// publishNotices publishes what peers must know about splits: files that have two names, because one node renamed them
+// while another edited them. It tells the peers which removed names have come back, and which of those a user has
+// chosen to keep.
 func (pb *publisher) publishNotices() {
 	for pb.splits.HasUnsent() {
 		op, err := pb.begin(merkle.Token{})

@@ -16,19 +16,22 @@ import (
 // So the restarted node withholds each unanswered put until a barrier has brought the peers' versions. If one of them
 // was made under a later lock, it replaces the put, which goes to the history. Otherwise the put is announced.
 
-// unansweredPuts is the state of recovering the puts that an earlier run has left unanswered.
+// unansweredPuts is the state of recovering puts, the scripts' requests to write a file, that an earlier run carried
+// out but did not answer.
 type unansweredPuts struct {
-	notes []string          // the state files that record the puts
-	asked *barriers.Barrier // the barrier; nil: no peer was asked yet
+	notes []string // the state files that record the puts
+	// asked is the barrier that brings the peers' versions. It is nil until a peer has been asked.
+	asked *barriers.Barrier
 }
 
-// isPut reports whether e is the unanswered put at a path.
+// isPut reports whether e is a version that the last run wrote at this path for a script, without answering the script.
 func (p *pathState) isPut(e *merkle.Entry) bool {
 	return p.put != nil && merkle.SameEntry(p.put, e)
 }
 
-// recoverPuts advances that recovery by one step: it starts the barrier, announces the puts once the barrier has
-// passed, or removes the files that record them once none is left.
+// recoverPuts handles the files that the last run wrote for scripts without answering them. Each call takes one step:
+// it asks the peers for their versions with a barrier, announces the files once the barrier has passed, or removes the
+// state files that record them once none is left.
 func (pb *publisher) recoverPuts() {
 	switch {
 	case pb.paths.count(unansweredPut) == 0:
@@ -43,7 +46,8 @@ func (pb *publisher) recoverPuts() {
 	}
 }
 
-// announcePuts announces the unanswered puts, except for those that a version from a later lock is about to replace.
+// announcePuts announces the files that the last run wrote for scripts without answering them, except for those that a
+// version from a later lock is about to replace.
 func (pb *publisher) announcePuts() {
 	for _, path := range pb.paths.sorted(unansweredPut) {
 		token := pb.at(path).put.Version.Token

@@ -63,8 +63,8 @@ type rebase struct {
 	made    placer.Content    // the merged file
 }
 
-// beginLockedMerge starts a locked merge: it adds an empty change that takes the path's lock, under which the incoming
-// version is merged with the synced one.
+// beginLockedMerge starts to merge an incoming version with the synced one under the path's lock. It adds a local
+// change that changes nothing, and exists only to take the lock and be rebased.
 func (pb *publisher) beginLockedMerge(in *incoming) {
 	path := in.path
 	pb.paths.setChange(path, &change{
@@ -109,8 +109,8 @@ func (pb *publisher) postponeLockedMerge(c *change) {
 	pb.resume(c.path)
 }
 
-// mayRebase reports whether c may be rebased: it has a lock, so that token is not zero, or it is a merge with a version
-// from a store.
+// mayRebase reports whether c may be combined with a peer's concurrent version before it is published. That needs a
+// lock, and so a token that is not zero, unless the version comes from a store.
 func (c *change) mayRebase(token merkle.Token) bool { return token != (merkle.Token{}) || c.fromStore }
 
 // rebaseOf returns the rebase of a change that has its lock, or nil if it needs none. It continues the path's rebase if
@@ -126,8 +126,8 @@ func (pb *publisher) rebaseOf(c *change, token merkle.Token, now time.Time) *reb
 	return b
 }
 
-// keepLockFor keeps a delegation in use while the rebase b is unfinished, so that it cannot be recalled, and schedules
-// the next check of b. used is true if the caller has just begun a use of the delegation.
+// keepLockFor keeps a delegation in use while the rebase b is unfinished, so that no other node can take it, and
+// schedules the next check of b. used is true if the caller has just begun a use of the delegation.
 func (pb *publisher) keepLockFor(b *rebase, used bool, now time.Time) {
 	if used && b.used {
 		pb.publishLocks.EndUses([]locking.Scope{onePath(b.c.path)}) // The rebase needs only one use.
@@ -346,7 +346,7 @@ func (pb *publisher) putRebased(b *rebase, op operation) error {
 		pb.markForScan(c.path)
 		return errChangedHere
 	}
-	// A read of the file is running. Its result would describe the file before this put, and so undo it.
+	// A read of the file is running. Its result would describe the file before this write, and so undo it.
 	if pb.at(c.path).hashing != nil {
 		return errChangedHere
 	}

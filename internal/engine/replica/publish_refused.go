@@ -90,7 +90,7 @@ func (c *change) destroysContent(synced *merkle.Entry) bool {
 }
 
 // undoLocked undoes c, which another node's lock b blocks, and reports whether it could. New content is first saved as
-// a conflict copy. The path is then held until the synced version has been fetched again.
+// a conflict copy. The path's change is then kept from being published until the synced version has been fetched again.
 func (pb *publisher) undoLocked(c *change, b *locking.Claim) bool {
 	h := publishLocksHost{pb}
 	if pb.holdsNew(c) {

@@ -67,7 +67,7 @@ func pathsFrom(t *merkle.Tree, from string) iter.Seq[string] {
 	}
 }
 
-// A relocation is the state of one call of relocate.
+// A relocation is the state of moving one subtree to its new name in the tree and the records (relocate).
 type relocation struct {
 	op       *treeOp
 	large    bool
@@ -234,9 +234,9 @@ func (pb *publisher) leaveTombstone(path string, tombstone *merkle.Entry) {
 	pb.noteVacated(path)
 }
 
-// withMoversGaps adds gaps, the stamps that e must not claim to have seen, as operation.after does, but with the
-// horizon of the node that made the move, if that is known. This node's horizon may be higher, and both nodes must
-// derive the same version.
+// withMoversGaps returns e, a version that results from a move, with its gaps: the stamps that it must not claim to
+// have seen. It uses the horizon of the node that made the move, if that is known. This node's horizon may be higher,
+// and both nodes must derive the same version.
 func (pb *publisher) withMoversGaps(op *treeOp, old, e *merkle.Entry) *merkle.Entry {
 	horizon := pb.catalog.Horizon()
 	if op.note != nil && !op.note.Exact {
@@ -247,8 +247,8 @@ func (pb *publisher) withMoversGaps(op *treeOp, old, e *merkle.Entry) *merkle.En
 	return pb.lostVersions.WithGaps(e, op.by, lostversions.Source{Old: old}, horizon)
 }
 
-// relocateState moves what is known of a path outside its entry and record: its flags, its refusal, its pending rereads
-// and its merge bases.
+// relocateState moves to newPath what is known of path outside its entry and record: its flags, the problem of
+// attributes that the disk has refused, its pending rereads and its merge bases.
 func (pb *publisher) relocateState(path, newPath string) {
 	pb.problem(path, "", "")
 	pb.noteVacated(path)

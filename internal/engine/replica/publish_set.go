@@ -27,15 +27,19 @@ import (
 // A changeSet is a set of changes that peers apply together.
 type changeSet struct {
 	changes []*change
-	whole   bool // no change of the set is published before all can be
-	waits   bool // a member waits for a read, for events, or for a lock that was requested
-	asked   bool // a member has requested its lock
+	// whole is true while no change of the set may be published before all can be.
+	whole bool
+	// waits is true if one of the changes waits for a read, for events, or for a lock that was requested.
+	waits bool
+	// asked is true if the lock of one of the changes has been requested.
+	asked bool
 }
 
 // maxSetWait is how long the changes of a rename wait for each other. Then each is published as soon as it can be.
 const maxSetWait = 3 * time.Second
 
-// formSets sorts the pending changes into sets.
+// formSets finds the pending changes that peers must apply together, and gives them a common changeSet: those of a
+// command, of a rename that is not published as a move, or of a replaced directory.
 func (pb *publisher) formSets(now time.Time) {
 	command := new(changeSet)
 	for _, c := range pb.paths.changes() {
@@ -69,8 +73,9 @@ func (pb *publisher) formSets(now time.Time) {
 	}
 }
 
-// groupReplaced puts all changes in dir, which has just replaced another directory, into one group. An update that
-// deletes the old directory at once leaves no rename to publish, and peers must not get a mixture of old and new files.
+// groupReplaced joins the paths of all changes in dir, which has just replaced another directory, so that they are
+// published together. An update that deletes the old directory at once leaves no rename to publish, and peers must not
+// get a mixture of old and new files.
 func (pb *publisher) groupReplaced(groups *renames.Groups, dir string) {
 	inDir := folder.Below(dir)
 	groups.Rename(dir, dir)
@@ -83,8 +88,8 @@ func (pb *publisher) groupReplaced(groups *renames.Groups, dir string) {
 	}
 }
 
-// formSet makes a set of the changes at paths, and works out whether it has to wait. A command's changes stay in their
-// own set.
+// formSet makes a changeSet of the changes at paths, so that they are published together, and works out whether it has
+// to wait. A command's changes stay in their own set.
 func (pb *publisher) formSet(paths []string, now time.Time) {
 	s, since := new(changeSet), now
 	for _, path := range paths {
@@ -110,8 +115,8 @@ func (pb *publisher) makesOrRemovesDir(path string) bool {
 	return c != nil && pb.tree.Get(path).IsDir() != (c.attrs != nil && c.attrs.Kind == merkle.Dir)
 }
 
-// groupPairs returns groups that join the old and the new name of each renamed file that is not published as a move.
-// The file at the new name may still be unread.
+// groupPairs finds the paths that must be published together because they are the old and the new name of a renamed
+// file that is not published as a move. The file at the new name may still be unread.
 func (pb *publisher) groupPairs() (groups renames.Groups) {
 	for _, p := range pb.renames.Pairs() {
 		if p.Kind == merkle.Dir || p.MayMove() {
@@ -145,8 +150,8 @@ func (pb *publisher) groupPairs() (groups renames.Groups) {
 	return groups
 }
 
-// awaitsRename reports whether c waits for the other changes of its set, or for the events or the scan that show
-// whether it is half of a rename.
+// awaitsRename reports whether c waits for the other changes that must be published with it, or for the events or the
+// scan that show whether it is half of a rename.
 func (pb *publisher) awaitsRename(c *change) bool {
 	if pb.scanner.awaitsScan(c) {
 		return true
@@ -167,7 +172,7 @@ func (c *change) sharingLock() []string {
 	return paths
 }
 
-// withholdParts returns list without the changes whose sets must be published whole, and still have a member that is
+// withholdParts returns list without the changes that must be published together with another one which is still
 // pending or being read. It puts those changes back into the path table.
 func (pb *publisher) withholdParts(list []cleared) []cleared {
 	waits := make(map[*changeSet]bool)

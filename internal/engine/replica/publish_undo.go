@@ -139,7 +139,8 @@ func (pb *publisher) finishUndo(from, to, cause, remedy string) {
 	pb.markForScan(to) // Parts of the new name may be published already, and must now be deleted.
 }
 
-// takeBackDelay is how long takeBackMoves waits after the last announcement of a file that a holder has kept.
+// takeBackDelay is how long the undoing of a move that was published without a lock waits after the lock's holder has
+// last announced a file under the old name.
 const takeBackDelay = 500 * time.Millisecond
 
 // takeBackMoves undoes the moves that were published without a lock, and that a lock's holder has not followed. It
@@ -167,8 +168,9 @@ func (pb *publisher) takeBackMoves(now time.Time) {
 	}
 }
 
-// mergeBack moves the file or directory at to back to from, where the holder's files already are. If a file exists
-// under both names, the one at to goes to the history if the two are equal, and otherwise becomes a conflict copy.
+// mergeBack undoes a move: it moves the file or directory at to back to from, where the files of a lock's holder
+// already are. If a file exists under both names, the one at to goes to the history if the two are equal, and otherwise
+// becomes a conflict copy.
 func (pb *publisher) mergeBack(from, to string) error {
 	kept, moved := pb.folder.DiskAt(from), pb.folder.DiskAt(to)
 	switch {

@@ -69,7 +69,8 @@ func (o *publishPass) withholdDatabases(list []cleared) []cleared {
 	return slices.DeleteFunc(list, func(c cleared) bool { return waiting[c.change] })
 }
 
-// unitChanges gives unitorder.Outbox its view of the pending local changes.
+// unitChanges lets unitorder.Outbox, which orders the files of repositories and databases, query the pending local
+// changes.
 type unitChanges struct{ pb *publisher }
 
 func (h unitChanges) Find(found func()) {

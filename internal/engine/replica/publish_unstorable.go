@@ -14,7 +14,7 @@ import (
 // Deleting a directory never deletes its unstorable entries, because the user has not seen them. They keep the
 // directory alive, so it comes back without its other files.
 
-// unstorableIn returns the names of the unstorable entries directly in a directory.
+// unstorableIn returns the names of the entries directly in dir that are in the tree, but that this disk cannot store.
 func (pb *publisher) unstorableIn(dir string) (names []string) {
 	for name, e := range pb.tree.Children(dir) {
 		if e.Live() && pb.isUnstorable(merkle.Join(dir, name)) {
@@ -24,8 +24,8 @@ func (pb *publisher) unstorableIn(dir string) (names []string) {
 	return names
 }
 
-// noteRenamedDir records the rename of a directory that has unstorable entries, for moveUnstorable. A directory that
-// has none of the former children is taken for a new one that has reused the inode.
+// noteRenamedDir records the rename of a directory with entries that this disk cannot store, so that moveUnstorable
+// lets them follow. A directory that has none of the former children is taken for a new one that has reused the inode.
 func (pb *publisher) noteRenamedDir(from, to string) {
 	if pb.o.Mode == Receive || len(pb.unstorableIn(from)) == 0 || !pb.scanner.hasChildOf(from, to, merkle.Dir) {
 		return
@@ -36,8 +36,9 @@ func (pb *publisher) noteRenamedDir(from, to string) {
 	pb.renamedDirs[from] = to
 }
 
-// moveUnstorable moves the unstorable entries of each renamed directory, once its new name is published. It takes no
-// locks, because the rename has had them. A peer's concurrent change of one of these entries keeps the old name.
+// moveUnstorable moves the entries that this disk cannot store to the new name of their renamed directory, once that
+// name is published. It takes no locks, because the rename has had them. A peer's concurrent change of one of these
+// entries keeps the old name.
 func (pb *publisher) moveUnstorable() {
 	if len(pb.renamedDirs) == 0 {
 		return

@@ -82,8 +82,8 @@ func (rc *receiver) endIncoming(in *incoming) {
 	rc.applier.removeEmptied(dir)
 }
 
-// lacksSynced reports whether a finished version has failed to take effect. A deletion has if the path is still live.
-// Any other version has if it is not the synced entry, or if its file should be on disk and is not.
+// lacksSynced reports whether a finished version has failed to take effect. A deletion has failed if the path is still
+// live. Any other version has failed if it is not the synced entry, or if its file should be on disk and is not.
 func (rc *receiver) lacksSynced(in *incoming) bool {
 	synced := rc.tree.Get(in.path)
 	if !in.theirs.Live() {

@@ -56,9 +56,9 @@ func (rc *receiver) advanceAll(now time.Time) {
 	}
 }
 
-// advanceRunnable advances the runnable paths until none is left. Parents come before their children, except that
-// deletions come last and in the reverse order. The symbolic links of a batch follow its other entries, which may be
-// their targets.
+// advanceRunnable advances the incoming versions of the paths that are marked as able to continue, until none is left.
+// Parents come before their children, except that deletions come last and in the reverse order. The symbolic links of a
+// batch follow its other entries, which may be their targets.
 func (rc *receiver) advanceRunnable(now time.Time) {
 	for rc.paths.count(runnable) > 0 {
 		paths := rc.paths.sorted(runnable)
@@ -91,8 +91,11 @@ func (rc *receiver) advance(path string, now time.Time) {
 }
 
 // advanceFirst takes the first version in the queue of path through as many steps as possible. It returns true if
-// another version is now first, or the queue is empty, and false if the path has to wait. It is also called for a held
-// path with an empty queue.
+// another version is now first, or the queue is empty, and false if the path has to wait. It is also called for a path
+// with a held change and an empty queue.
+//
+// An ordinary edit passes here more than once. First its step is DoFetch, and prepare starts the download. When the
+// content has arrived, the path is resumed, the step is DoPut, and carryOut puts the file in place.
 func (rc *receiver) advanceFirst(path string, now time.Time) bool {
 	in := rc.at(path).first()
 	if in != nil {
@@ -106,7 +109,7 @@ func (rc *receiver) advanceFirst(path string, now time.Time) bool {
 	for {
 		s, o := rc.planner.step(in, &f, now)
 		// Only a few steps can handle a directory together with its bundle. Before any other step, the bundle is
-		// opened.
+		// opened: its files are queued one by one.
 		if o.why != reconcile.ForScan && in != nil && in.bundle != nil && !in.inProgress() && !rc.keepsBundle(in, s) {
 			if s.Do == reconcile.DoUpdateTree && rc.groupFurther(in) {
 				return false
@@ -164,6 +167,9 @@ func (rc *receiver) advanceFirst(path string, now time.Time) bool {
 		if err != nil {
 			rc.applier.blocked(in, err, now)
 		}
+		// After DoFetch, prepare has only started the download, and carryOut has done nothing. Then in.inProgress()
+		// alone keeps the version from being finished here, and collectFetched resumes it later. The version also stays
+		// queued after an error, and while it waits for its batch or for a merge under the lock.
 		if err != nil || in.inProgress() || in.packed() || s.Do == reconcile.DoLockForMerge {
 			return false
 		}
@@ -185,8 +191,9 @@ func (rc *receiver) pauseVersion(in *incoming, s reconcile.Step, now time.Time) 
 	}
 }
 
-// prepare carries out s if it only prepares a later step. If again is true, it has updated the facts f, and the caller
-// must ask for the next step. Otherwise the caller goes on to carryOut, which has no action of its own for these steps.
+// prepare carries out s if it only prepares a later step, as a download does. If again is true, it has updated the
+// facts f, and the caller must ask for the next step. Otherwise s is either no preparation, and is left to carryOut, or
+// it is DoFetch, for which carryOut has no action.
 func (rc *receiver) prepare(in *incoming, s reconcile.Step, f *reconcile.Facts) (again bool, err error) {
 	switch s.Do {
 	case reconcile.DoUnlink:
@@ -208,8 +215,9 @@ func (rc *receiver) prepare(in *incoming, s reconcile.Step, f *reconcile.Facts) 
 	return true, err
 }
 
-// getContent carries out DoFetch for prepare. It usually starts a download. But if the version is a hard link to a file
-// that is already here, the content is ready at once, and again is true.
+// getContent gets the content of a version whose step is DoFetch. It usually starts a download. But if the version is a
+// hard link to a file that is already here, the content is ready at once. again is true if the caller must ask for the
+// next step now.
 func (rc *receiver) getContent(in *incoming, s reconcile.Step, f *reconcile.Facts) (again bool, err error) {
 	switch s.For {
 	case reconcile.ForUnstorableName:
@@ -223,8 +231,8 @@ func (rc *receiver) getContent(in *incoming, s reconcile.Step, f *reconcile.Fact
 		return false, err
 	}
 	// A local change would make the download useless, so the path is checked first. That is skipped if an existing file
-	// is replaced by a group: the group checks its paths when it commits, and the download of a small file costs
-	// little.
+	// is replaced in bulk with others (receive_group.go): their paths are checked when they are put in place, and the
+	// download of a small file costs little.
 	if checkedLater := f.LocalState.LastWritten == merkle.File && rc.suitsGroup(in, s.Plan, f); !checkedLater {
 		if err := rc.applier.verifyUnchanged(in.path, in.theirs); err != nil {
 			return false, err
@@ -328,7 +336,7 @@ func (rc *receiver) republishLocal(in *incoming) error {
 	return nil
 }
 
-// awaitObstacle makes a version wait for the obstacle that planner.step has found. If this node can remove the
+// awaitObstacle makes a version wait until o, which keeps it from being applied, is gone. If this node can remove the
 // obstacle, as by reading a directory or downloading a file, it starts that work.
 func (rc *receiver) awaitObstacle(in *incoming, o obstacle, now time.Time) {
 	if inUse, ok := errors.AsType[inuse.Reason](o.cause); ok {

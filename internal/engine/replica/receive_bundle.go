@@ -73,9 +73,9 @@ func (rc *receiver) keepsBundle(in *incoming, s reconcile.Step) bool {
 	return s.Do == reconcile.DoCreateParent
 }
 
-// bundleJoins reports whether the bundle of a directory can join a group as a whole, on the fast path s. Every file
-// must be new here, and need no special treatment. Such files differ only in their versions, so reconcile.Next is asked
-// only when the version differs from that of the previous file.
+// bundleJoins reports whether the files of a directory's bundle can be applied all together, by the shortcut s. Every
+// file must be new here, and need no special treatment. Those files differ only in their versions, so reconcile.Next is
+// asked only when the version differs from that of the previous file.
 func (rc *receiver) bundleJoins(in *incoming, s fastPath) bool {
 	b := in.bundle
 	if b.contents == nil || !rc.allows(s, b.paths...) || !rc.isNewHere(in) || rc.metadata.HasDefault(b.paths[0]) {
@@ -132,7 +132,8 @@ func (rc *receiver) writeBundle(w *groupPath, dir *openDir, arrival folder.Arriv
 	return nil
 }
 
-// enqueueUnwritten detaches the bundle of a committed directory, and queues the files that could not be written.
+// enqueueUnwritten detaches the bundle from a directory that was just applied, and queues one by one the files of the
+// bundle that could not be written.
 func (rc *receiver) enqueueUnwritten(w *groupPath) {
 	if w.bundle == nil {
 		return

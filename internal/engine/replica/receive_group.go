@@ -29,6 +29,8 @@ import (
 // A group is only a shortcut. Its versions stay in their queues, in phaseStaged, and one that meets any difficulty is
 // applied alone afterwards. The user may change the folder during any stage, so the commit checks the paths again.
 
+// The limits of a group, a set of incoming versions that are applied together. A group is closed when no more versions
+// may join it.
 const (
 	maxStaged      = 1000                   // a new directory is staged only with fewer entries than this
 	maxStagedBytes = 4 << 20                // a group is full at this size, half of what a peer sends unacknowledged
@@ -38,11 +40,15 @@ const (
 	maxStagers     = 2                      // how many groups are written at the same time
 )
 
-// An applyGroup is a set of incoming versions that are applied together.
+// An applyGroup, or group, is a set of incoming versions that are applied together, so that they share one flush to
+// disk. It is either a new directory with its contents, or small files in directories that already exist.
 type applyGroup struct {
-	top         string // the staged directory; "": the group's directories already exist
-	temp        string // the temporary name of the staged directory
-	expected    int    // how many paths the peer has announced for it
+	// top is the new directory that is assembled under a temporary name. It is "" if the files go into existing
+	// directories.
+	top  string
+	temp string // the temporary name of the staged directory
+	// expected is how many paths the peer has announced for the staged directory, including the directory itself.
+	expected    int
 	begun       time.Time
 	lastArrival time.Time
 	paths       []*groupPath    // parents first
@@ -59,8 +65,8 @@ type applyGroup struct {
 
 func (b *applyGroup) inPlace() bool { return b.top == "" }
 
-// A groupPath is one version in a group. It may also stand for a further bundle: more small files of a directory whose
-// own version came earlier.
+// A groupPath is one of the versions that are applied together in an applyGroup. It may also stand for a further
+// bundle: more small files of a directory whose own version came earlier.
 type groupPath struct {
 	in    *incoming
 	mine  *merkle.Entry // the old synced version
@@ -90,7 +96,8 @@ func (b *applyGroup) add(w *groupPath) {
 	}
 }
 
-// closeGroup ends the gathering of b, and starts a worker that writes it. The loop then continues with flushGroup.
+// closeGroup stops adding versions to b, and starts a worker that writes their files. The loop then continues with
+// flushGroup.
 func (rc *receiver) closeGroup(b *applyGroup) {
 	b.closed = true
 	// The group has only the directory itself, so staging would gain nothing.
@@ -112,8 +119,8 @@ func (rc *receiver) closeGroup(b *applyGroup) {
 	})
 }
 
-// An openDir keeps open the directory in which the writer of a group is working, so that its path is not resolved again
-// for each file.
+// An openDir keeps open the directory in which a worker is writing incoming files, so that its path is not resolved
+// again for each file.
 type openDir struct {
 	root *safefs.Root
 	*safefs.OwnDir
@@ -197,9 +204,8 @@ func (rc *receiver) writeGroup(b *applyGroup) {
 	}
 }
 
-// namesClash reports whether a staged path could not be written because this disk treats its name and an earlier one as
-// the same. The whole group is then given up. When the paths are applied one by one, the second is found to be
-// unstorable.
+// namesClash reports whether a path in a staged directory could not be written because this disk treats its name and an
+// earlier one as the same. The paths are then applied one by one, which finds that the second cannot be stored here.
 func namesClash(err error) bool { return errors.Is(err, fs.ErrExist) }
 
 // writeGroupPath creates one file, link or directory at w.temp. top is true if w.temp is not inside a staged directory.
@@ -266,7 +272,7 @@ func (rc *receiver) removeStagedFile(temp string) error {
 	return folder.IgnoreMissing(rc.root.Remove("build.remove", temp))
 }
 
-// stagedLabels are the fault labels for the attributes of staged directories.
+// stagedLabels name the operations that set the attributes of staged directories, so that tests can make them fail.
 var stagedLabels = folder.Labels{Owner: "build.owner", Xattrs: "build.xattrs", Chmod: "build.chmod"}
 
 // setStagedMetadata sets the attributes and the mtime of a staged directory. The top directory must stay writable for

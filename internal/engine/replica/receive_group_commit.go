@@ -19,8 +19,8 @@ import (
 // This file has the last two stages of a group: the flush, and the commit of a staged directory. receive_group.go
 // explains groups.
 
-// flushGroup logs the intents of a group that was written, and commits it once the contents and the intents are
-// durable.
+// flushGroup is called when the files of b are written under temporary names. It logs their intents, and puts the files
+// in place once the contents and the intents are durable.
 func (rc *receiver) flushGroup(b *applyGroup) {
 	if b.inPlace() {
 		rc.takeContents(b)
@@ -46,7 +46,7 @@ func (rc *receiver) flushGroup(b *applyGroup) {
 	}})
 }
 
-// toFlush returns the temporary files and directories of b.
+// toFlush returns the temporary files and directories of b, which must be flushed to disk before they are put in place.
 func (b *applyGroup) toFlush() (paths []string) {
 	for _, w := range b.paths {
 		if b.inPlace() && w.bundle == nil {
@@ -219,7 +219,8 @@ func (rc *receiver) noteMTimeSet(w *groupPath, renamed bool, now time.Time) {
 	rc.paths.setTimed(w.in.path, &info)
 }
 
-// dissolveStaged gives up b. Its versions are then applied one by one.
+// dissolveStaged gives up assembling the new directory of b under a temporary name. Its versions are then applied one
+// by one.
 func (rc *receiver) dissolveStaged(b *applyGroup) {
 	rc.forgetStaged(b)
 	b.closed = true
@@ -242,9 +243,9 @@ func (rc *receiver) forgetStaged(b *applyGroup) {
 	}
 }
 
-// dismantleStaged removes the temporary directory of a group that cannot be committed. It first moves the files out and
-// hands them to their versions, so that they need not be fetched again. After a failed flush they cannot be trusted,
-// and are dropped.
+// dismantleStaged removes a staged directory that cannot be put in place. It first moves the files out and hands them
+// to their versions, so that they need not be fetched again. After a failed flush to disk they cannot be trusted, and
+// are dropped.
 func (rc *receiver) dismantleStaged(b *applyGroup) {
 	for _, w := range b.paths {
 		if w.entry.Kind != merkle.File || w.err != nil || w.disk.Kind == 0 {

@@ -24,13 +24,15 @@ import (
 // A group only saves work, and decides nothing. The user may change a file while the group is written and flushed. So
 // the commit asks reconcile.Next about each version again, and the placer makes all of its usual checks.
 
+// The limits of a group of small files that are applied together, into directories that already exist.
 const (
 	minForGroups = 4   // groups are formed only while at least this many paths have incoming versions
-	maxInPlace   = 128 // a group is full at this many files, because an edit may have to wait for its commit
+	maxInPlace   = 128 // a group is full at this many files, because an edit may have to wait until all are applied
 )
 
-// joinsGroup adds a version to the group that is being formed, and reports whether it did. The version's next step s
-// must be to write its inline content or to put it in place, and the version must suit a group.
+// joinsGroup adds a version to the group of small files that are applied together with one flush to disk, and reports
+// whether it did. The version's next step s must be to write the content that came with its announcement, or to put it
+// in place. It must also be a plain change during bulk work: see suitsGroup.
 func (rc *receiver) joinsGroup(in *incoming, s reconcile.Step, f *reconcile.Facts) bool {
 	writes := s.Do == reconcile.DoFetch && s.For == 0 && f.Incoming.Inline
 	if !writes && s.Do != reconcile.DoPut || !rc.suitsGroup(in, s.Plan, f) {
@@ -47,8 +49,9 @@ func (rc *receiver) joinsGroup(in *incoming, s reconcile.Step, f *reconcile.Fact
 	return true
 }
 
-// suitsGroup reports whether a version may join a group once its content is here. That must be its first try, and it
-// must be a plain change and a part of bulk work. A user's recent edit is applied alone, which takes less time.
+// suitsGroup reports whether a version may be applied together with other small files, once its content is here. That
+// must be its first try, and it must be a plain change and a part of bulk work. A user's recent edit is applied alone,
+// which takes less time.
 func (rc *receiver) suitsGroup(in *incoming, plan reconcile.Plan, f *reconcile.Facts) bool {
 	firstTry := in.phase == phaseQueued && !in.alone && !in.failed() && in.local == 0
 	isBulk := !in.edit && rc.paths.count(inbound) >= minForGroups
@@ -93,7 +96,7 @@ func (rc *receiver) affectsOthers(path string) bool {
 	return inGit || isCopy || rc.catalog.AffectsRules(path) || appfiles.MayFollow(path)
 }
 
-// bundleJoinsInPlace reports whether the bundle of in may be applied as a part of a group, into a directory that
+// bundleJoinsInPlace reports whether the files in the bundle of in may be applied all together, into a directory that
 // already exists and has no pending change.
 func (rc *receiver) bundleJoinsInPlace(in *incoming) bool {
 	inPlace := rc.tree.Kind(in.path) == merkle.Dir && rc.catalog.CurrentDisk(in.path).Kind == merkle.Dir &&
@@ -101,7 +104,8 @@ func (rc *receiver) bundleJoinsInPlace(in *incoming) bool {
 	return inPlace && !slices.ContainsFunc(in.bundle.paths, rc.affectsOthers) && rc.bundleJoins(in, groupInPlace)
 }
 
-// groupWithRoom returns the group that is being formed. If that is full, it closes it and begins a new one.
+// groupWithRoom returns the group that collects this turn's small files, to apply them together. If that is full, it
+// starts the writing of its files, and begins a new one.
 func (rc *receiver) groupWithRoom() *applyGroup {
 	if b := rc.forming; b != nil && (len(b.paths)+b.bundled >= maxInPlace || b.bytes >= maxStagedBytes) {
 		rc.closeForming()
@@ -113,7 +117,7 @@ func (rc *receiver) groupWithRoom() *applyGroup {
 	return rc.forming
 }
 
-// closeForming closes the group that is being formed, if there is one.
+// closeForming starts the writing of the small files that were collected to be applied together, if there are any.
 func (rc *receiver) closeForming() {
 	if b := rc.forming; b != nil {
 		rc.forming = nil
@@ -121,7 +125,8 @@ func (rc *receiver) closeForming() {
 	}
 }
 
-// prepareHistory runs on a worker, and creates the directories in the history that the commit of b needs.
+// prepareHistory runs on a worker, and creates the directories in the history for the files that b will replace or
+// delete.
 func (rc *receiver) prepareHistory(b *applyGroup) {
 	made := ""
 	for _, w := range b.paths {
@@ -146,8 +151,8 @@ func (rc *receiver) takeContents(b *applyGroup) {
 	}
 }
 
-// intendAhead logs the intent of a version early, so that the group's flush makes it durable. The commit prepares the
-// put again, and then needs no flush of its own: see placer.Prepared.NeedsFlush.
+// intendAhead logs the intent of a version early, so that one flush to disk makes it durable with those of the other
+// files in its group. Putting the file in place then needs no flush of its own: see placer.Prepared.NeedsFlush.
 func (rc *receiver) intendAhead(in *incoming) error {
 	if rc.flusher == nil {
 		return nil
@@ -165,8 +170,9 @@ func (rc *receiver) intendAhead(in *incoming) error {
 	return err
 }
 
-// commitInPlace applies those versions of a flushed group that are still queued and have not failed. Each version that
-// it does not apply stays in the queue, and is then tried alone.
+// commitInPlace puts the files of b into their existing directories, after they were written and flushed to disk. It
+// skips the versions that have failed or are no longer queued. A queued version that it does not apply is then tried
+// alone.
 func (rc *receiver) commitInPlace(b *applyGroup) {
 	var singles []*incoming
 	for _, w := range b.paths {
@@ -201,8 +207,8 @@ func (rc *receiver) commitInPlace(b *applyGroup) {
 	}
 }
 
-// putGroupFiles applies versions whose contents and intents are durable. It prepares all puts first, so that their
-// intents are logged in one write. After a put has failed, it leaves the rest to the queue.
+// putGroupFiles applies versions whose contents and intents are durable. It prepares all of them first, so that their
+// intents are logged in one write. After one has failed, it leaves the rest to the queue.
 func (rc *receiver) putGroupFiles(versions []*incoming) {
 	now, puts := time.Now(), make([]placer.Prepared, len(versions))
 	rc.bases.CountNew(len(versions), now)
@@ -219,13 +225,13 @@ func (rc *receiver) putGroupFiles(versions []*incoming) {
 		if err != nil || p.Does == placer.Nothing || at.first() != in || at.is(unpublished) {
 			continue
 		}
-		// The user may have written the file since the put was prepared. A swap would detect that and be undone, but a
-		// change of metadata cannot, so check again.
+		// The user may have written the file since the change was prepared. A swap would detect that and be undone, but
+		// a change of metadata cannot, so check again.
 		if p.Does == placer.SetMetadata && !rc.isUntouched(in.path, nil) {
 			continue
 		}
 		in.away = ""
-		// The failed put may have scanned paths and found changes that concern the other versions, so err stays set.
+		// A failure may have scanned paths and found changes that concern the other versions, so err stays set.
 		if err = rc.applier.commitVersion(in, p, nil); err != nil {
 			rc.applier.blocked(in, err, now)
 			continue
@@ -247,9 +253,9 @@ func (rc *receiver) filesAt(versions []*incoming) []string {
 	return paths
 }
 
-// prepareInGroup prepares the put of a version, if that is still its next step and the file is unchanged. Otherwise it
-// returns the zero value, whose action is placer.Nothing. closed is the stat of the file if it is known to have no
-// writer, or nil.
+// prepareInGroup prepares to put a version in place, if that is still its next step and the local file is unchanged.
+// Otherwise it returns the zero value, whose action is placer.Nothing. closed is the stat of the file if it is known to
+// have no writer, or nil.
 func (rc *receiver) prepareInGroup(in *incoming, closed *safefs.Info, now time.Time) (none placer.Prepared) {
 	if rc.at(in.path).first() != in {
 		return none
@@ -287,8 +293,8 @@ func (rc *receiver) isUntouched(path string, known *safefs.Info) bool {
 	return rc.isAbsent(path, err)
 }
 
-// putBundle renames the written files of a further bundle into their directory. It never replaces a file, since the
-// user may have created the name meanwhile. A file that cannot be renamed is applied alone later.
+// putBundle renames the written files of w's bundle into their directory, which already exists. It never replaces a
+// file, since the user may have created the name meanwhile. A file that cannot be renamed is applied alone later.
 func (rc *receiver) putBundle(w *groupPath) {
 	written, placed := w.written, newBundled(len(w.written.Files))
 	for i, temp := range written.Files.Paths(w.temp) {

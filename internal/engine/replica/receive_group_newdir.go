@@ -16,8 +16,8 @@ import (
 // applied alone afterwards. A directory with maxStaged entries or more is created at once, and its contents form their
 // own groups.
 
-// bypassStaged records that in, which is below a staged directory, is applied alone. If in is a rule file, the whole
-// group is given up, because the rules may change what happens to the other paths.
+// bypassStaged records that the version in, which is below a staged directory, is applied alone. If it is a rule file,
+// the staging is given up, because the rules may change what happens to the other paths.
 func (rc *receiver) bypassStaged(in *incoming) {
 	b := rc.paths.stagedParent(in)
 	if rc.catalog.HasRules(in.path) {
@@ -29,8 +29,9 @@ func (rc *receiver) bypassStaged(in *incoming) {
 	rc.noteArrival(b)
 }
 
-// fetchForStaged starts to fetch a file for the group of its directory. joins is false if the file must be applied
-// alone. That is so if the same content is being fetched for another path, which may in turn wait for this directory.
+// fetchForStaged starts to fetch a file that belongs into a staged directory. joins is false if the file must be
+// applied alone. That is so if the same content is being fetched for another path, which may in turn wait for this
+// directory.
 func (rc *receiver) fetchForStaged(in *incoming) (joins bool, err error) {
 	if err = rc.applier.fetch(in); errors.As(err, new(obstacle)) {
 		rc.bypassStaged(in)
@@ -40,7 +41,7 @@ func (rc *receiver) fetchForStaged(in *incoming) (joins bool, err error) {
 	return true, err
 }
 
-// gatherInStaged adds a version to the group of its parent.
+// gatherInStaged adds a version to those that are collected for the staged directory above it.
 func (rc *receiver) gatherInStaged(in *incoming, plan reconcile.Plan) {
 	b := rc.paths.stagedParent(in)
 	delete(b.fetch, in.path)
@@ -48,7 +49,8 @@ func (rc *receiver) gatherInStaged(in *incoming, plan reconcile.Plan) {
 	rc.noteArrival(b)
 }
 
-// beginStaged starts the group of the new directory in.
+// beginStaged is called with the version of a new directory. It starts to collect the versions below that directory, so
+// that all can be assembled under a temporary name and renamed into place at once.
 func (rc *receiver) beginStaged(in *incoming, plan reconcile.Plan) {
 	b := &applyGroup{
 		top: in.path, expected: int(in.below) + 1, begun: time.Now(), lastArrival: time.Now(), arrived: make(map[string]bool), fetch: make(map[string]bool),
@@ -76,8 +78,8 @@ func (rc *receiver) joinStaged(b *applyGroup, in *incoming, plan reconcile.Plan)
 	}
 }
 
-// noteBypassed counts a version that was handled alone, for example in an ignored directory, as arrived in the group
-// above it. The group would otherwise wait for it until its timeout.
+// noteBypassed counts a version that was handled alone, for example in an ignored directory, as arrived in the staged
+// directory above it. That directory would otherwise wait for it until its timeout.
 func (rc *receiver) noteBypassed(in *incoming) {
 	if rc.paths.count(beingStaged) == 0 || !in.theirs.Live() {
 		return
@@ -91,7 +93,8 @@ func (rc *receiver) noteBypassed(in *incoming) {
 	}
 }
 
-// noteArrival restarts the timeout of b after a path has arrived, and closes b if it is complete or large enough.
+// noteArrival is called when a path of the staged directory b has arrived. It restarts the timeout for the next one,
+// and has the directory written if it is complete or large enough.
 func (rc *receiver) noteArrival(b *applyGroup) {
 	b.lastArrival = time.Now()
 	if (len(b.arrived)+b.bundled >= b.expected && len(b.fetch) == 0) || b.bytes >= maxStagedBytes {
@@ -99,8 +102,8 @@ func (rc *receiver) noteArrival(b *applyGroup) {
 	}
 }
 
-// closeStagedDirs closes each gathering group whose timeout has passed. It also closes a group at once if a queued move
-// has its target in that directory, and so waits for it.
+// closeStagedDirs starts to write each staged directory whose wait for more contents has timed out. It does so at once
+// if a queued move has its target in that directory, and so waits for it.
 func (rc *receiver) closeStagedDirs(now time.Time) {
 	rc.gathering = slices.DeleteFunc(rc.gathering, func(b *applyGroup) bool { return b.closed })
 	for _, b := range rc.gathering {

@@ -12,12 +12,12 @@ import (
 // the authors whether they will, before it makes a conflict copy. Package mergequery has the rules, and this file
 // connects it to the sessions and the incoming versions.
 
-// maxBeforeQuery is the length of a peer's send queue from which merge queries and their answers are dropped. The node
-// that asks would time out before they arrived.
+// maxBeforeQuery is the length of a peer's send queue from which the questions whether a node will merge a conflict,
+// and their answers, are dropped. The node that asks would time out before they arrived.
 const maxBeforeQuery = 1 << 16
 
-// querySender returns the function that queues merge queries and answers for p. It returns nil if p's hello shows that
-// it does not support them.
+// querySender returns the function that sends p the questions whether it will merge a conflict, and the answers to its
+// own. It returns nil if p's hello shows that it does not support them.
 func (rc *receiver) querySender(p *peer, h *syncproto.Hello) func(*syncproto.MergeQuery) {
 	if !h.MergeQueries {
 		return nil
@@ -47,7 +47,8 @@ func (rc *receiver) askAuthors(in *incoming, f *reconcile.Facts) {
 	f.LocalState.Conflict.Authors = rc.planner.inquiries.State(in.question, now)
 }
 
-// handleMergeQuery handles a peer's query, or its answer to one.
+// handleMergeQuery handles a peer's question whether this node will merge a conflict, or the peer's answer to that
+// question.
 func (rc *receiver) handleMergeQuery(p *peer, m *syncproto.MergeQuery) error {
 	if err := folder.Allowed(m.Path); err != nil {
 		return err

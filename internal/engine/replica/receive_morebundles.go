@@ -10,13 +10,13 @@ import "slices"
 // directory grows as its bundles arrive. To make it appear all at once, this node would have to delay the
 // acknowledgements and the edits of all its files until the last bundle had been transferred.
 
-// maxFurther is how many further bundles of one directory are staged at a time. It bounds the work of a turn, in which
-// the loop may put all of them in place.
+// maxFurther is how many bundles of one existing directory are applied at a time. It bounds the work of a turn, in
+// which the loop may put all of them in place.
 const maxFurther = 4
 
-// mayQueueFurther reports whether b can wait unopened in the queue of dir. It must include its contents, and overlap no
-// queued bundle. It also cannot if advance notices are in use (session/notices.go), because a mount has to know of each
-// file that is on its way.
+// mayQueueFurther reports whether the bundle b can wait as a whole in the queue of dir, instead of file by file. It
+// must include its contents, and overlap no queued bundle. It also cannot if notices are in use (session/notices.go),
+// because a mount has to know of each file that is on its way.
 func (rc *receiver) mayQueueFurther(dir string, b *inBundle) bool {
 	return b.contents != nil && !rc.sessions.UsesNotices() &&
 		!slices.ContainsFunc(rc.at(dir).incoming, func(in *incoming) bool { return in.bundle.overlaps(b) })
@@ -37,8 +37,8 @@ func (rc *receiver) enqueueFurther(in *incoming, b *inBundle) {
 	}
 }
 
-// gatherFurther adds a further bundle to b, the group in which its directory is being staged. If the bundle cannot join
-// as a whole, it is opened.
+// gatherFurther adds the bundle of in to b, in which its directory is being staged. If the bundle cannot be applied as
+// a whole, its files are queued one by one.
 func (rc *receiver) gatherFurther(b *applyGroup, in *incoming) {
 	if rc.bundleJoins(in, groupAside) {
 		b.addFurther(in)
@@ -52,9 +52,9 @@ func (b *applyGroup) addFurther(in *incoming) {
 	b.add(&groupPath{in: in, entry: in.theirs, bundle: in.bundle})
 }
 
-// groupFurther adds the further bundles at the head of a directory's queue to a group, and reports whether first was
-// among them. The caller has found that first needs no work apart from its bundle. The same then holds for the repeats
-// that the same peer has announced.
+// groupFurther has the next bundles in the queue of an existing directory applied in bulk, and reports whether that of
+// first was among them. The caller has found that first needs no work apart from its bundle. The same is then true of
+// the later bundles from the same peer, which repeat the directory's version.
 func (rc *receiver) groupFurther(first *incoming) bool {
 	queue := rc.at(first.path).incoming
 	for _, in := range queue[:min(len(queue), maxFurther)] {

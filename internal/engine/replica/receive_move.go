@@ -85,8 +85,8 @@ func (rc *receiver) move(op *treeOp) error {
 	return nil
 }
 
-// notDoneAsOne logs why an operation has to be applied path by path, and returns false. It reports no problem, because
-// each path reports its own.
+// notDoneAsOne logs why a peer's move or recursive deletion has to be applied path by path, and returns false. It
+// reports no problem, because each path reports its own.
 func (rc *receiver) notDoneAsOne(op *treeOp, cause error) bool {
 	rc.log.Debug("not applied as one operation", "from", op.from, "to", op.to, "cause", cause)
 	return false

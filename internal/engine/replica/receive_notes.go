@@ -20,8 +20,8 @@ import (
 // This file implements moves.Host. Package moves queues the peers' renames and decides when to follow them, and its
 // comment explains the mechanism. The methods here check the pending work at the names of a move, and carry it out.
 
-// handleMove queues a peer's Move message. It becomes an exact note, which applies only if this node has the same
-// subtree as the sender had.
+// handleMove queues a peer's Move message. It becomes a move note that is marked as exact: it applies only if this node
+// has the same subtree as the sender had.
 func (rc *receiver) handleMove(p *peer, m *syncproto.Move) error {
 	if err := errors.Join(folder.Allowed(m.From), folder.Allowed(m.To)); err != nil {
 		return err
@@ -55,10 +55,11 @@ func (h movesHost) PutNote(n *reconcile.MoveNote) {
 
 func (h movesHost) KnowsFolder() bool { return h.rc.catalog.Scanned() && !h.rc.unclean }
 
-// Delays reports whether a move should wait for other work at its names. A note waits for the local changes on which
-// the decision to follow it depends. A local deletion, for example, may be half of a competing move. An edit inside a
-// directory does not delay a note that is not exact, because it can just as well be published under its new name. A
-// message waits only for incoming versions, which it must not overtake.
+// Delays reports whether a peer's move should wait for other work at its names. One that came as a move note waits for
+// the local changes on which the decision to follow it depends. A local deletion, for example, may be half of a
+// competing move. An edit inside a directory can just as well be published under its new name, so it delays only a note
+// that needs the sender's exact subtree. A move that came as a Move message waits only for incoming versions, which it
+// must not overtake.
 func (h movesHost) Delays(n moves.Move) bool {
 	rc := h.rc
 	if n.IsMessage() {
@@ -128,8 +129,9 @@ func (h movesHost) FetchSuccessor(n *reconcile.MoveNote, by time.Time) (missing 
 	return missing
 }
 
-// fetchesAhead starts to fetch the content of a successor's version, if it can, and reports whether that fetch is under
-// way. The move does not wait for a fetch that has failed: that one is retried after the move.
+// fetchesAhead starts to fetch the content of a version that takes over the old name of a waiting move, if it can, and
+// reports whether that fetch is under way. The move does not wait for a fetch that has failed: that one is retried
+// after the move.
 func (h movesHost) fetchesAhead(in *incoming) bool {
 	rc := h.rc
 	if in.bundle != nil && in.bundle.contents == nil && !in.inProgress() {
@@ -237,7 +239,7 @@ func (h movesHost) rename(op *treeOp, from *peer) error {
 	case !rc.mayApplyWhole(op), rc.paths.anyIncoming(func(in *incoming) bool { return len(in.from) == 0 && covers(in.path) }):
 		return errors.New("a part of it is held, ignored or being restored here")
 	}
-	// Unflushed renames are tracked by the names of their directories, which this move may change.
+	// Local renames that are not on disk yet are tracked by the names of their directories, which this move may change.
 	rc.publisher.flushRenames()
 	if err := rc.move(op); err != nil {
 		return err

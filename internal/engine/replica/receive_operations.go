@@ -24,7 +24,7 @@ import (
 // they share a flush. Any other message waits until the earlier operations have been tried, which keeps the peer's
 // order. Moves are queued in package moves. Deletions are queued here, and applied by receive_remove.go.
 
-// maxRemovals is how many recursive deletions of one peer may wait for a flush.
+// maxRemovals is how many recursive deletions of one peer may wait for their intents to be flushed to disk.
 const maxRemovals = 1024
 
 // A delivery hands the messages of one session from its reading goroutine to the loop, in order.
@@ -43,7 +43,7 @@ type queuedRemoval struct {
 	message *syncproto.RemoveAll
 	// intent is set once the intent is durable. It stays nil if none could be logged in advance.
 	intent *index.Intent
-	// ready is true if the deletion waits for no flush.
+	// ready is true if the deletion no longer waits for its intent to be flushed to disk.
 	ready bool
 	// done is closed when the deletion has been handled.
 	done chan struct{}
@@ -196,8 +196,8 @@ func (rc *receiver) intentOf(o *treeOp) index.Intent {
 	return i
 }
 
-// intendTreeOp logs the intent of an operation that is about to be carried out, and returns it. It waits for a flush,
-// unless a matching intent was flushed in advance.
+// intendTreeOp logs the intent of a move or recursive deletion that is about to be carried out, and returns it. It
+// waits until the intent is on disk, unless a matching one was flushed in advance.
 func (rc *receiver) intendTreeOp(o *treeOp) (index.Intent, error) {
 	i := rc.intentOf(o)
 	ahead := o.flushed != nil && (o.flushed.Temp == "") == (i.Temp == "")

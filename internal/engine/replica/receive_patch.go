@@ -18,8 +18,9 @@ import (
 // The file that is swapped out must become the new spare. So a patched file can neither wait nor go anywhere else, such
 // as to a conflict copy. Either the loop swaps it in at once, or the patch is undone and the version is fetched whole.
 
-// patch starts a worker that writes the blocks fetched by j into the spare. Once the intent is durable, the loop calls
-// putPatched. If anything fails, the version stays queued and is resumed.
+// patch starts a worker that writes the blocks fetched by j into the spare, a whole earlier version of the file that
+// the history keeps. Once the intent is durable, the loop swaps the result in (putPatched). If anything fails, the
+// version stays queued and is resumed.
 func (rc *receiver) patch(in *incoming, j *transfer.Job) {
 	in.phase = phasePatching
 	rc.loop.Go(func() {

@@ -18,7 +18,8 @@ import (
 // A stored version stays in its queue, but gives its temporary file to the store. It is applied in the usual way once
 // the file is closed.
 
-// storeWaiting stores and forwards the versions that the status shows as waiting for a program.
+// storeWaiting saves on disk, and announces to the other peers, the incoming versions that wait for a program to close
+// their files.
 func (rc *receiver) storeWaiting(now time.Time) {
 	for _, path := range rc.waits.ForPrograms() {
 		in := rc.at(path).first()
@@ -36,8 +37,8 @@ func (rc *receiver) storeWaiting(now time.Time) {
 	rc.waiting.PruneAndSave()
 }
 
-// mayStore reports whether a version may be stored: it replaces or deletes a plain file without a conflict, and waits
-// for nothing but the program's close.
+// mayStore reports whether a version that waits for a program to close its file may be saved and passed on meanwhile.
+// It must replace or delete a plain file without a conflict, and wait for nothing else.
 func (rc *receiver) mayStore(in *incoming) bool {
 	p, e, mine := rc.at(in.path), in.theirs, rc.tree.Get(in.path)
 	moveAhead, _ := rc.notes.Awaited(in.path, e)
@@ -55,7 +56,8 @@ func (rc *receiver) mayStore(in *incoming) bool {
 }
 
 // fitsDatabase reports whether a version is consistent with the other files of its database on this disk. A journal is
-// not if the database has a change that its sender lacks. A database is not if a local journal has such commits.
+// not if the database has a change that the journal's sender lacks. A database is not if a local journal has commits
+// that the sender has not seen.
 func (rc *receiver) fitsDatabase(in *incoming) bool {
 	if database := rc.backlog.databaseOf(in.path); database != "" {
 		// This is asked in each turn, so it must not start a scan, which would cause the next turn.
@@ -64,8 +66,8 @@ func (rc *receiver) fitsDatabase(in *incoming) bool {
 	return !rc.applier.hasUnseenJournal(in)
 }
 
-// storeSet stores and announces the queued versions of files, which are one file, or a database and its journals. It
-// does nothing unless all of those versions may be stored.
+// storeSet saves and announces the queued versions of files, which wait for a program's close. files is one file, or a
+// database and its journals. It does nothing unless mayStore allows all of those versions.
 func (rc *receiver) storeSet(files []string, now time.Time) error {
 	isUnfit := func(path string) bool {
 		in := rc.at(path).first()
@@ -98,8 +100,9 @@ func (rc *receiver) storeSet(files []string, now time.Time) error {
 	return nil
 }
 
-// queueWaiting queues the stored versions that are in no queue, as after a start, or after a later version was dropped.
-// The versions of a stored set are known to belong together, so no peer has to prove that.
+// queueWaiting queues the versions that were saved while their files were open, and are in no queue now, as after a
+// start, or after a later version was dropped. The saved files of a database are known to belong together, so no peer
+// has to confirm that.
 func (rc *receiver) queueWaiting() {
 	for set := range rc.waiting.Sets() {
 		isQueued := func(path string) bool { return rc.at(path).is(inbound) }

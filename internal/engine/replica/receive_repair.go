@@ -56,7 +56,8 @@ func (rc *receiver) entryAndRecord(path string) (*merkle.Entry, index.Disk, bool
 	return e, rec.Disk(), true
 }
 
-// scheduleRepairs marks the paths whose new record differs from the synced entry.
+// scheduleRepairs compares the newly recorded paths with their synced entries, and schedules a repair where the
+// metadata or the hard links differ.
 func (rc *receiver) scheduleRepairs(now time.Time) {
 	if rc.paths.count(justRecorded) == 0 {
 		return
@@ -148,7 +149,8 @@ func (rc *receiver) firstNames(link merkle.Hash) map[string]string {
 	return names
 }
 
-// repairMetadata applies the synced entry again at each quiet path whose record differs from it.
+// repairMetadata applies the synced entry again at each path whose record differs from it, once the path has not
+// changed for quietTime.
 func (rc *receiver) repairMetadata(now time.Time) {
 	if !rc.catalog.Scanned() {
 		return

@@ -21,9 +21,12 @@ type receiver struct {
 	mountView *mountView
 	backlog   *backlog
 
-	forming     *applyGroup          // the group for the versions that are ready in this turn, or nil
-	gathering   []*applyGroup        // the groups of new directories; some may be closed already
-	stagers     chan struct{}        // a token for each new directory that is being written
+	// forming collects the small files that are ready in this turn, to apply them together. It may be nil.
+	forming *applyGroup
+	// gathering has the staged directories that collect their contents. Some may have finished that already.
+	gathering []*applyGroup
+	// stagers is a semaphore that limits how many applyGroups are written at the same time.
+	stagers     chan struct{}
 	inBatches   map[batchID]*inBatch // the batches that are being received
 	openBatches map[*peer]*inBatch   // the batch that each peer is announcing
 

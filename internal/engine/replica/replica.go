@@ -77,7 +77,9 @@ type Replica struct {
 	// Devices serves the folder over SFTP.
 	Devices *device.Server
 
-	watchersLocks atomic.Pointer[lockservice.Service] // ledger.locks for the watcher, which may run before UseLocks
+	// watchersLocks is the lock service, like ledger.locks. It is atomic because the watcher may read it before
+	// UseLocks sets it.
+	watchersLocks atomic.Pointer[lockservice.Service]
 }
 
 // Identity returns the node's key.

@@ -26,7 +26,7 @@ func (r *Replica) Changes(ctx context.Context, report func(control.Event) error)
 	return r.audit.Listen(ctx, report)
 }
 
-// AppliedChanges is Changes for those that come from peers.
+// AppliedChanges is like Changes, but reports only the changes that come from peers.
 func (r *Replica) AppliedChanges(ctx context.Context, report func(control.Event) error) error {
 	return r.audit.ListenToApplied(ctx, report)
 }

@@ -92,9 +92,9 @@ func (r *Replica) beforeRecall(scopes []locking.Scope) func(context.Context) {
 	}
 }
 
-// left returns the vector that this node leaves with the locks of scopes for their next holder: what it has seen,
-// joined with what earlier holders left. An empty version means that the vector is unknown or too large. It waits for
-// the loop, so the loop must not call it.
+// left returns the vector of stamps that this node leaves with the locks of scopes, so that their next holder knows
+// which versions it must have. That is what this node has seen, joined with what earlier holders left. An empty version
+// means that the vector is unknown or too large. It waits for the loop, so the loop must not call it.
 func (r *Replica) left(scopes []locking.Scope) []locking.LastVersion {
 	var seen merkle.Vector
 	err := r.loop.Do(r.ctx, func() {

@@ -7,7 +7,7 @@ import (
 	"resonate/internal/engine/state/pathview"
 )
 
-// A basesHost is a replica as package mergebase needs it.
+// A basesHost implements mergebase.Host.
 type basesHost struct{ r *Replica }
 
 func (h basesHost) HasMembers() bool     { return len(h.r.members) > 0 }

@@ -42,7 +42,7 @@ func (h blocksHost) MayOffer(path string, info safefs.Info) bool {
 
 // Locate returns the file that has the content which the peer to wants for path. It tries a version that waits for an
 // open file to be closed, then the synced file, and then the result of an earlier Search. mustFlush is true if the peer
-// is lazy and wrote this version itself: it may evict its own copy next, so this one must be durable.
+// downloads files on demand and wrote this version itself: it may free its own copy next, so this one must be durable.
 func (h blocksHost) Locate(to *peer, path string, content merkle.Hash) (at blockserver.Location, has, mustFlush bool) {
 	r := h.r
 	at.Path = path

@@ -48,9 +48,9 @@ func (h catalogHost) Committed(err error, group []index.Change) {
 	}
 }
 
-// BeforeIndex makes the audit log, the log of intents and the group's files durable before the index is written. The
-// three syncs run concurrently, so that the file system can combine them. A failure of the audit log does not stop the
-// commit: it is retried and reported elsewhere.
+// BeforeIndex makes the audit log, the log of intents and the files of the changes in group durable before the index is
+// written. The three syncs run concurrently, so that the file system can combine them. A failure of the audit log does
+// not stop the commit: it is retried and reported elsewhere.
 func (h catalogHost) BeforeIndex(meta *index.Meta, group []index.Change) error {
 	r := h.r
 	auditErr := r.audit.Write()

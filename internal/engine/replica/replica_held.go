@@ -9,8 +9,8 @@ import (
 
 // This file has the commands that list, approve and revert held changes. approvals.go explains holds.
 
-// withHolds runs f on the loop. It first waits until the scan has found the last run's held changes again, so that f
-// sees all of them.
+// withHolds runs f on the loop. It first waits until the scan has found again the changes that the last run held for
+// approval, so that f sees all of them.
 func (r *Replica) withHolds(ctx context.Context, f func()) error {
 	found := func() bool { return r.paths.count(onHoldBefore) == 0 || r.catalog.Scanned() && !r.review.Open() }
 	if err := r.loop.AwaitEvery(ctx, loop.PollInterval, found); err != nil {

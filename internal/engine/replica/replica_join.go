@@ -134,7 +134,8 @@ func (h newcomerHost) requester(p *peer) history.Requester {
 	return asker
 }
 
-// judge answers a joining node's Ask, from the tree and the audit log. Any goroutine may call it.
+// judge tells a joining node which of its files this folder has or has had, from the tree and the audit log. Any
+// goroutine may call it.
 func (h newcomerHost) judge(ctx context.Context, files []joining.File) ([]joining.Verdict, error) {
 	r := h.r
 	search, err := historyHost{r}.SearchAudit()

@@ -13,8 +13,8 @@ import (
 // A version can be in the tree although no reachable machine has its content. This file has the commands that list
 // these versions, and let the user give them up. backlog_lost.go detects them.
 
-// withLost updates the list of lost versions, and then runs f on the loop. If no peer is connected, all versions that
-// wait for a source are added to the list.
+// withLost updates the list of versions whose content no reachable machine has, and then runs f on the loop. If no peer
+// is connected, all versions that wait for a source are added to the list.
 func (r *Replica) withLost(ctx context.Context, f func() error) error {
 	if err := r.loop.Await(ctx, r.catalog.Scanned); err != nil {
 		return err

@@ -10,7 +10,7 @@ import (
 // A large sync leaves garbage, large empty tables, and block lists that the index has by now. A daemon is idle most of
 // the time, so this file returns that memory to the operating system when the work is over.
 
-// Much work leaves garbage, large empty tables, and block lists that the index has by now. An idle replica frees them.
+// These constants decide when an idle replica returns the memory that a large sync has left unused.
 const (
 	// muchWork is the least value of ledger.worked after which memory is freed. In a large folder, a quarter of the
 	// number of records is needed.

@@ -57,8 +57,8 @@ func (r *Replica) AwaitDeadlock(ctx context.Context, describe func() (wants stri
 	return r.mountLocks.AwaitDeadlock(ctx, describe)
 }
 
-// EndHolds runs until ctx ends. It takes each PathLock that the mount has released, waits for the events of its writes,
-// and passes it to the loop, which unlocks it once the changes are published.
+// EndHolds releases the locks that the mount has finished with, and runs until ctx ends. For each PathLock it waits for
+// the events of the writes under it, and passes it to the loop, which unlocks it once the changes are published.
 func (r *Replica) EndHolds(ctx context.Context) { r.mountLocks.EndHolds(ctx) }
 
 // Wrote makes the loop scan a file that a mount has closed.
@@ -103,8 +103,8 @@ func (h mountLockHost) Resume(path string)                    { h.r.resume(path)
 func (h mountLockHost) DropChange(path string)                { h.r.paths.setChange(path, nil) }
 
 func (h mountLockHost) Observe(paths ...string) {
-	// A program has synced, unlocked or closed the file, so it no longer waits as unfinished.
 	for _, path := range paths {
+		// A program has synced, unlocked or closed the file, so it may be published even if it is still open.
 		h.r.scanner.unfinished.Send(path, time.Now())
 	}
 	h.r.scanner.observe(watcher.Batch{Paths: paths})

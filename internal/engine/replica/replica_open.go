@@ -316,10 +316,11 @@ func (r *Replica) initFetcher() {
 	})
 }
 
-// openCache loads the list of lost contents, and sets up what a lazy node needs: pins, read-ahead and the cache of
-// downloaded files. They exist on every node.
+// openCache loads the list of lost contents, and sets up what a node needs to download files on demand: pins,
+// read-ahead and the cache of downloaded files. They exist on every node.
 func (r *Replica) openCache() (err error) {
-	// Only a lazy node trims its cache. With a size, the history would list its versions for the cache forever.
+	// Only a node that downloads on demand trims its cache. With a size, the history would list its versions for the
+	// cache forever.
 	if !r.o.Lazy {
 		r.o.CacheSize = 0
 	}
@@ -336,7 +337,7 @@ func (r *Replica) openCache() (err error) {
 	return err
 }
 
-// newFlusher returns the flusher of a replica, or nil if the folder is in memory.
+// newFlusher returns what flushes incoming files and their intents to disk, or nil if the folder is in memory.
 func (r *Replica) newFlusher() *flush.Flusher {
 	if r.root.InMemory() {
 		return nil

@@ -27,8 +27,8 @@ type Options struct {
 	Modes     folder.LocalModes
 	Fresh     bool // forget the sync state, but delete no files
 	OnePass   bool // the node was started for one pass, and ends with it: see WatchFolder
-	// JoinsOnContact makes a newcomer join the folder of the first peer that knows other members, as if YieldTo had
-	// been called.
+	// JoinsOnContact makes a new node join the folder of the first peer that knows other members, as if YieldTo had
+	// been called. Its own files then give way to the folder's.
 	JoinsOnContact bool
 	LargeMove      func() // if not nil, it is called before a move that takes much memory; it must not block
 	Version        string

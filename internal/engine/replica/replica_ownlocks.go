@@ -35,7 +35,8 @@ func (r *Replica) OnRename(renamed func(from, to string)) { r.scanner.renamedHer
 // ErrReliedOn is what EndCheckOut returns while a program's lock in the mount depends on the explicit lock.
 var ErrReliedOn = mountlock.ErrReliedOn
 
-// EndCheckOut prepares the release of a lock on s: see mountlock.Manager.EndCheckOut.
+// EndCheckOut prepares the release of a user's explicit lock on s. It waits until the programs' locks in the mount no
+// longer depend on that lock. If it fails, the lock has to stay. The caller must call done in either case.
 func (r *Replica) EndCheckOut(ctx context.Context, s locking.Scope) (done func(), err error) {
 	return r.mountLocks.EndCheckOut(ctx, s)
 }

@@ -12,8 +12,8 @@ import (
 // first, and puts the files back. This file has the replica's entry points. The command's changes are collected as in
 // replica_batch.go, so no peer sees them before it has succeeded.
 
-// HoldUndoable is HoldBatch for a command that can be undone. It returns when everything in s is copied. If a path
-// cannot be copied, the error names it.
+// HoldUndoable keeps the changes in s from being published, like HoldBatch, for a command that is undone if it fails.
+// It returns when everything in s is copied for that undo. If a path cannot be copied, the error names it.
 func (r *Replica) HoldUndoable(ctx context.Context, id locking.RequestID, s locking.Scope) error {
 	if r.o.Lazy {
 		return errors.New("rollback is unavailable on a node that runs with -lazy")

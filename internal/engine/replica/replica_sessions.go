@@ -152,14 +152,16 @@ func (h sessionHost) membersChanged() {
 	}
 }
 
-// noteRole decides whether arriving files get the present time as their mtime. They do on a disposable node, unless it
-// is ephemeral: the web servers of a fleet must agree on the dates.
+// noteRole decides whether arriving files get the present time as their mtime. They do if this node's entry in the set
+// of members is Disposable but not Ephemeral. Ephemeral nodes, such as the web servers of a fleet, must agree on the
+// dates.
 func (h sessionHost) noteRole() {
 	self, _ := h.r.Members().Member(members.ID(h.r.self))
 	h.r.folder.DatesArrivals.Store(self.Disposable && self.Ephemeral == 0)
 }
 
-// Joined tells the features of the new session, and retries the work that may have waited for a peer.
+// Joined is called when a session with p has begun. It tells the features that track peers, and retries the work that
+// may have waited for one. old is the earlier session with the same node, or nil.
 func (h sessionHost) Joined(p, old *peer, hello *syncproto.Hello) {
 	r := h.r
 	r.newcomer.Connected(p.ID)
@@ -283,9 +285,9 @@ func (h sessionHost) Unpublished() (c progress.Count) {
 	return c
 }
 
-// BurstPause returns how long to delay the root after a number of changes. During a rush the watcher reports events
-// once per RushPause, so a somewhat longer delay shows whether more changes follow. There is no delay after a few
-// changes, or if a caller waits or the run is about to end.
+// BurstPause returns how long to wait before the tree's root hash is sent to peers, after a number of changes. While
+// many files change, the watcher reports events once per RushPause, so a somewhat longer delay shows whether more
+// changes follow. There is no delay after a few changes, or if a caller waits or the run is about to end.
 func (h sessionHost) BurstPause(changes int) time.Duration {
 	const many = 16
 	if changes > many && h.r.waiters == 0 && !h.r.endsSoon() {
@@ -294,8 +296,9 @@ func (h sessionHost) BurstPause(changes int) time.Duration {
 	return 0
 }
 
-// Withholds reports whether a version must not be announced yet, because of an unanswered put, a lock of the mount, or
-// a join in progress. It is unrelated to the withheld contents of backlog_withheld.go.
+// Withholds reports whether a version must not be announced yet: because the last run wrote it for a script without
+// answering, because of a lock of the mount, or because this node is still joining the folder. It is unrelated to the
+// withheld contents of backlog_withheld.go.
 func (h sessionHost) Withholds(path string, e *merkle.Entry) bool {
 	s := h.r.at(path)
 	return s.is(unansweredPut) && (e == nil || s.isPut(e)) || h.r.mountLocks.Withholds(path) || h.r.newcomer.Withholds(path)

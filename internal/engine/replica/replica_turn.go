@@ -62,7 +62,8 @@ func (r *Replica) findLocalChanges(now time.Time) {
 	r.passOnFindings()
 }
 
-// followUpChanges does the work that publishing and applying have caused.
+// followUpChanges does the work that publishing and applying have caused. Among other things, it continues the joining
+// of a folder, scans the paths that those stages have marked, and updates what the mount must wait for.
 func (r *Replica) followUpChanges() {
 	r.newcomer.Advance()
 	r.publisher.publishNotices()
@@ -72,8 +73,9 @@ func (r *Replica) followUpChanges() {
 	r.withdrawer.withdrawDue()
 }
 
-// tellPeers answers the peers' questions, and sends announcements, acknowledgements and the root. EndTurn comes last,
-// because a peer relies on having the answers and the report when it gets the acknowledgements.
+// tellPeers answers the peers' questions, and sends announcements, acknowledgements and the root hash. EndTurn comes
+// last, because a peer relies on having the answers, and the report of what this node lacks, when it gets the
+// acknowledgements.
 func (r *Replica) tellPeers(now time.Time) {
 	r.barriers.SendReplies()
 	r.planner.inquiries.Answer(func(m *syncproto.MergeQuery) bool { return r.receiver.mayResolve(m, now) })
@@ -94,8 +96,8 @@ func (r *Replica) startBackgroundWork(now time.Time) {
 	r.scanner.readSubtrees(now)
 }
 
-// saveState starts the flushes and the commit that are due, and frees memory if nothing is left to do. expireFlushes
-// must come before the commit, which drops the intents of the versions that it restarts.
+// saveState starts the flushes to disk and the commit of the index that are due, and frees memory if nothing is left to
+// do. expireFlushes must come before the commit, which drops the intents of the versions that it restarts.
 func (r *Replica) saveState(now time.Time) {
 	r.applier.expireFlushes()
 	r.writeModes()

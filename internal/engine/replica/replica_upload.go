@@ -165,7 +165,7 @@ func (c *scriptPart) undo() error {
 	defer r.markForScan(c.Path)
 	info, err := r.root.Lstat(c.Path)
 	inPlace := err == nil && r.folder.SameMoved(c.was, folder.DiskOf(info)).Or(c.displaced.Temp == "")
-	if inPlace { // the content was the same, so the put has only changed the mtime
+	if inPlace { // the content was the same, so only the mtime was changed
 		return r.root.SetMTime("put.back", c.Path, c.was.MTime)
 	}
 	kept := c.displaced.Temp
@@ -189,7 +189,7 @@ func (c *scriptPart) undo() error {
 // publish makes a change the synced version of its path.
 func (c *scriptPart) publish() {
 	r, path, v := c.r, c.Path, newVersion{path: c.Path, entry: c.New}
-	if rec := r.catalog.EnsureRecord(path); rec.Before() != nil { // a put replaces one version whole, and is never merged
+	if rec := r.catalog.EnsureRecord(path); rec.Before() != nil { // a script's file replaces a version, and is never merged
 		rec.SetBefore(nil)
 	}
 	if c.File != nil {
@@ -200,8 +200,8 @@ func (c *scriptPart) publish() {
 	r.resume(path)
 }
 
-// failed converts the error of a put for the script. An obstacle that goes away by itself becomes a fileapi.LaterError,
-// so that the put is retried.
+// failed converts an error in writing a script's file to the error that the script gets. An obstacle that goes away by
+// itself becomes a fileapi.LaterError, so that the request is retried.
 func (c *scriptPart) failed(err error) error {
 	r := c.r
 	var wait obstacle

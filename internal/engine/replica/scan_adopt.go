@@ -9,8 +9,8 @@ import "time"
 // firstPeerTime is how long after its start a new node delays the reading of a large folder to wait for its first peer.
 const firstPeerTime = time.Second
 
-// readForAdoption moves a directory that a peer has announced from scanLane to adoptLane, which is read sooner. It does
-// nothing if the reading of d has begun.
+// readForAdoption moves the new directory d, which a peer has announced too, from the scan's queue to one that is read
+// sooner. Equal files can then take over the peer's versions. It does nothing if the reading of d has begun.
 func (sc *scanner) readForAdoption(d *newDir) {
 	if d.lane == &sc.scanLane && !d.begun {
 		sc.scanLane.files -= len(d.files)
@@ -36,5 +36,5 @@ func (sc *scanner) awaitsFirstPeer(now time.Time) bool {
 	return true
 }
 
-// isReadForAdoption reports whether a peer has announced the directories of t.
+// isReadForAdoption reports whether the new directories in t were read early because a peer has announced them too.
 func (sc *scanner) isReadForAdoption(t *subtree) bool { return t.lane == &sc.adoptLane }

@@ -9,9 +9,9 @@ import (
 // mounted: see package capacity. Deletions that a scan finds then need approval, like those whose parent directory has
 // an unchanged ctime (package ctimecheck).
 
-// indirectTrigger returns the trigger for a missing path that had no event of its own, but was found through an event
-// of its directory or a peer's version. If a disk may be missing, that does not prove that a user has deleted the path,
-// so the trigger becomes ByScan.
+// indirectTrigger decides whether a missing path counts as reported by an event or as found by a scan, if it had no
+// event of its own, but was found through an event of its directory or a peer's version. While a disk may be unmounted,
+// nothing proves that a user has deleted the path, so the result is ByScan.
 func (sc *scanner) indirectTrigger(path string, trigger changecheck.Trigger) changecheck.Trigger {
 	if trigger == changecheck.ByEvent && (sc.capacity.Resized() || sc.ctimeCheck.Lacks(path, index.Disk{})) {
 		return changecheck.ByScan

@@ -13,8 +13,8 @@ import (
 // This file gathers the evidence with which package changecheck decides whether a scanned file (scan_path.go) must be
 // read.
 
-// verdict compares the stat now with was, which is a record or an earlier finding. e has what the caller knows about
-// this one file.
+// verdict reports how a file may have changed, by comparing its present stat, now, with was, which is its record or an
+// earlier stat. e has what the caller knows about this one file, such as whether an event has reported it.
 func (sc *scanner) verdict(was index.Disk, now safefs.Info, e changecheck.Evidence) changecheck.Verdict {
 	return changecheck.Compare(was, now, sc.completeEvidence(e))
 }
@@ -27,8 +27,8 @@ func (sc *scanner) completeEvidence(e changecheck.Evidence) changecheck.Evidence
 }
 
 // noteUnknownName checks whether an event at path, which is not recorded with this inode, may be about a hard link to
-// another file. A write through that link raises no event for the file's known names, so the evidence is told, and a
-// walk of the whole folder follows.
+// another file. A write through that link raises no event for the file's known names, so a walk of the whole folder is
+// then scheduled.
 func (sc *scanner) noteUnknownName(path string, info safefs.Info, gone bool) {
 	if rec := sc.catalog.Record(path); rec != nil && rec.Kind != 0 && rec.Inode == info.Inode {
 		return

@@ -17,8 +17,9 @@ import (
 type dirQueue struct {
 	trigger changecheck.Trigger
 	dirs    []*newDir
-	files   int      // the number of files in dirs, postponed and reading
-	reading *subtree // the subtree that the readers have now, or nil
+	files   int // the number of files in dirs, postponed and reading
+	// reading has the directories whose files the workers are reading now, or is nil.
+	reading *subtree
 
 	postponed []postponedDirs
 }
@@ -58,7 +59,8 @@ func (l *dirQueue) resumePostponed() {
 	l.dirs = slices.Insert(l.dirs, 0, due...)
 }
 
-// begin hands the next subtree to the readers. seen is the number of batches of events so far: see stillAsRead.
+// begin takes the next directories from the queue, and has the workers read their files. seen is the number of batches
+// of events so far, by which stillAsRead later knows whether any event has come since.
 func (l *dirQueue) begin(readers *reader.Pool, seen int) *subtree {
 	t := l.next()
 	jobs := make([]reader.Job, 0, t.files)
@@ -71,8 +73,8 @@ func (l *dirQueue) begin(readers *reader.Pool, seen int) *subtree {
 	return t
 }
 
-// next removes the next subtree from the queue. It has as many whole directory trees as a peer can stage at once. A
-// tree is split only if it is too large even by itself.
+// next removes the directories to read next from the queue: as many whole directory trees as fit into maxStaged entries
+// and maxStagedBytes, which a peer can apply in one step. A tree is split only if it is too large even by itself.
 func (l *dirQueue) next() *subtree {
 	t := &subtree{lane: l}
 	for len(l.dirs) > 0 {
@@ -111,7 +113,8 @@ func (l *dirQueue) fitting(t *subtree) (n int) {
 	return n
 }
 
-// take adds as many files of a directory as fit, and reports whether that was all of them.
+// take adds as many files of the new directory d to t as the limits on their number and size allow, and reports whether
+// that was all of them.
 func (t *subtree) take(d *newDir) bool {
 	if d.taken {
 		return true

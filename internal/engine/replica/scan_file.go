@@ -29,6 +29,7 @@ func (sc *scanner) foundFile(path string, info safefs.Info, trigger changecheck.
 	disk := sc.catalog.LastDisk(path)
 	v := sc.verdict(disk, info, changecheck.Evidence{Writes: sc.evidence.WritesAt(path, disk.CTime, trigger), Unwatched: !sc.catalog.Scanned()})
 	unrecorded := p.hashing != nil || p.change != nil && !p.change.keepBlocks // a read is newer than the record
+	// An ordinary edit is handed to a worker here. The rest of the function is for a file whose content is unchanged.
 	if !v.SameContent() || unrecorded || sc.reread.Has(path, reread.Tick) && !sc.evidence.InUse() {
 		sc.hash(path, info, trigger)
 		return
@@ -96,7 +97,8 @@ func (sc *scanner) modeChanged(path string, info safefs.Info) bool {
 	return err == nil && now.Mode != info.Mode
 }
 
-// unchanged notes that path matches its record, and drops any pending change.
+// unchanged is called when path matches its record. It drops the path's pending or held change, and lets its incoming
+// versions continue.
 func (sc *scanner) unchanged(path string) {
 	sc.paths.setChange(path, nil)
 	sc.clearSuspect(path)

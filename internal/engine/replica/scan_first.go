@@ -10,8 +10,9 @@ import (
 // restored backup or a mass deletion. Such a change is called early. This file marks the early changes, and tells the
 // review (package firstscan) which files it must still wait for.
 
-// noteEarly marks c as early if the review is still open and has to include it. That is so if c deletes, overwrites or
-// overrides something synced, and either was made before the start, or is in a repository or database that may be held.
+// noteEarly marks c as early, which means that it is judged together with the changes that were made while the daemon
+// was stopped, if that review is still open. A change is early if it deletes, overwrites or overrides something synced,
+// and either was made before the start, or is in a repository or database that may be held.
 func (sc *scanner) noteEarly(c *change) {
 	if !sc.review.Open() || c.cause != reconcile.Edited {
 		return
@@ -29,8 +30,9 @@ func (sc *scanner) noteEarly(c *change) {
 // predatesStart reports whether ctime, in nanoseconds since 1970, is before the start of this replica.
 func (sc *scanner) predatesStart(ctime int64) bool { return ctime < sc.started.UnixNano() }
 
-// firstScanListed is called when the first scan has listed the whole folder. It scans the paths that the last run held
-// and that this run has not found again, and makes the review wait for the files that are being read.
+// firstScanListed is called when the first scan has listed the whole folder. It scans the paths whose changes the last
+// run held and this run has not found again. The review of the scan's changes (package firstscan) then waits for the
+// files that are being read.
 func (sc *scanner) firstScanListed() {
 	// The walk skips a path that matches its record, or that has neither a record nor a file.
 	for _, path := range sc.paths.sorted(onHoldBefore) {
@@ -41,7 +43,7 @@ func (sc *scanner) firstScanListed() {
 	sc.reviewUnread()
 }
 
-// reviewUnread makes the review wait for the files that are being read.
+// reviewUnread makes the review of the first scan's changes (package firstscan) wait for the files that are being read.
 func (sc *scanner) reviewUnread() {
 	for path := range sc.paths.with(beingRead) {
 		sc.review.NoteUnread(path)

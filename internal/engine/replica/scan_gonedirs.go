@@ -23,7 +23,8 @@ import (
 // name gets its own deletion, and the paths that were set aside are scanned. After a published move nothing is recorded
 // there, and those paths match their moved records, so the files never become changes.
 
-// A goneDir is a missing directory that is not expanded yet.
+// A goneDir is a missing directory that is tracked as one change, because it may have been renamed. It is "expanded"
+// into a deletion for each path below it once its move is published or ruled out.
 type goneDir struct {
 	finding
 	newName    string // where the directory was found again; "": nowhere yet
@@ -34,7 +35,7 @@ type goneDir struct {
 	listings []listing
 }
 
-// goneDirs is the set of missing directories that are not expanded yet. The zero value is empty.
+// goneDirs is the set of missing directories that are each still tracked as one change. The zero value is empty.
 type goneDirs struct {
 	byPath    map[string]*goneDir
 	byNewName map[string]*goneDir
@@ -79,7 +80,7 @@ func (g *goneDirs) movedAbove(path string) *goneDir {
 func (sc *scanner) mayStayUnexpanded(dir string) bool {
 	u, _ := appfiles.InRepository(dir + "/")
 	switch {
-	case sc.paths.count(onHold)+sc.paths.count(onHoldBefore) > 0, u.Kind == appfiles.Git: // a hold spreads from file to file
+	case sc.paths.count(onHold)+sc.paths.count(onHoldBefore) > 0, u.Kind == appfiles.Git: // one held file may cause others to be held
 		return false
 	case sc.own.Overlaps(dir), sc.publishLocks.LastState() == reconcile.LocksCutOff:
 		return false
@@ -87,8 +88,8 @@ func (sc *scanner) mayStayUnexpanded(dir string) bool {
 	return !sc.catalog.IgnoresKnown(dir) && sc.allows(missWhole, dir)
 }
 
-// dirMissing creates the deletion of dir without expanding it: the paths below it keep their records, and get no
-// changes.
+// dirMissing creates one deletion for the whole missing directory dir, which may have been renamed. The paths below it
+// keep their records, and get no changes yet.
 func (sc *scanner) dirMissing(dir string, trigger changecheck.Trigger) *goneDir {
 	d := sc.goneDirs.byPath[dir]
 	if d == nil {
@@ -121,8 +122,8 @@ func (sc *scanner) movedWithDir(path string, info safefs.Info) *goneDir {
 	return d
 }
 
-// postponeListing sets aside a listing from below the new name of d, until d is expanded. It still examines the entries
-// whose inodes have left other paths, because they are the new names of other renames.
+// postponeListing sets aside a listing from below the new name of the missing directory d, until its move is decided.
+// It still examines the entries whose inodes have left other paths, because they are the new names of other renames.
 func (sc *scanner) postponeListing(d *goneDir, l listing, examine func(statResult)) {
 	l.unwatched = true
 	d.listings = append(d.listings, l)
@@ -133,7 +134,8 @@ func (sc *scanner) postponeListing(d *goneDir, l listing, examine func(statResul
 	}
 }
 
-// expandDirOfInode expands the missing directory below which inode is recorded, if there is one.
+// expandDirOfInode finds the missing directory below which inode is recorded, if there is one, and gives each path
+// below it a deletion of its own.
 func (sc *scanner) expandDirOfInode(inode uint64) {
 	g := &sc.goneDirs
 	for _, d := range g.unindexed {
@@ -147,8 +149,8 @@ func (sc *scanner) expandDirOfInode(inode uint64) {
 	sc.expand(g.holders[inode])
 }
 
-// expandDecided expands the missing directories that can no longer be published as moves. It reports whether there were
-// any.
+// expandDecided calls expand, which creates the deletions of single paths, for the missing directories that can no
+// longer be published as moves. It reports whether there were any.
 func (sc *scanner) expandDecided() bool {
 	return sc.expandAll(func(d *goneDir) bool {
 		if !sc.paths.foundGone(d.path) || !sc.mayStayUnexpanded(d.path) {
@@ -162,7 +164,8 @@ func (sc *scanner) expandDecided() bool {
 	})
 }
 
-// expandAll expands the chosen missing directories, and reports whether there were any.
+// expandAll calls expand, which creates the deletions of single paths, for each missing directory that chosen selects.
+// It reports whether there were any.
 func (sc *scanner) expandAll(chosen func(*goneDir) bool) (expanded bool) {
 	for _, path := range slices.Sorted(maps.Keys(sc.goneDirs.byPath)) {
 		if d := sc.goneDirs.byPath[path]; d != nil && chosen(d) {

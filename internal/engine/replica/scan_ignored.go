@@ -72,8 +72,9 @@ func (sc *scanner) recordIgnored(path string) {
 	}
 }
 
-// missingIgnored handles a missing path that is no deletion: it is or was ignored or unselected, or has no record. The
-// synced version is fetched if it belongs here. missingIgnored returns false if a user has deleted the path.
+// missingIgnored handles a missing path whose absence must not be published as a deletion, because it is or was ignored
+// or unselected, or has no record. The synced version is fetched if it belongs here. It returns false if a user has
+// really deleted the path.
 func (sc *scanner) missingIgnored(path string) bool {
 	sc.recheckKeptDir(path)
 	sc.selection.NoteMissing(path)

@@ -11,8 +11,8 @@ import (
 // A user's lock on a file must follow the file when it is renamed, even before the rename is published. This file
 // detects those renames by inode during a scan (scan_path.go).
 
-// followLocks calls renamedHere if the file at path has come from a path that a user has locked. If the old name exists
-// again, as after an editor's save, the lock stays there.
+// followLocks lets a user's lock follow a rename: if the file at path has come from a locked path, it calls the
+// function that OnRename has set. If the old name exists again, as after an editor's save, the lock stays there.
 func (sc *scanner) followLocks(path string, info safefs.Info) {
 	if !sc.own.Any() || sc.renamedHere == nil {
 		return
@@ -32,8 +32,8 @@ func (sc *scanner) noteSeen(path string, info safefs.Info) {
 	sc.own.Saw(path, seen)
 }
 
-// isRenamed reports whether from is gone, and the file that was describes is now at to. Its content may have changed
-// since.
+// isRenamed reports whether the path from is gone, and its file, which the record was describes, is now at the path to.
+// The content may have changed since.
 func (sc *scanner) isRenamed(from, to string, was index.Disk) bool {
 	return sc.matchRenamed(from, to, was) != samefile.No
 }

@@ -186,9 +186,9 @@ func (l lostDirs) scanAbove(path string) bool {
 	return l.sc.paths.foundGone(path)
 }
 
-// scanAbovePairs looks for undecided renames whose old directory is gone, although no event has reported that yet, and
-// scans the old and the new directory. A peer's version can lead to the scan of one file in a renamed directory before
-// the event arrives. That file would otherwise be published as a move of its own.
+// scanAbovePairs looks for detected renames, not yet decided on, whose old directory is gone although no event has
+// reported that, and scans the old and the new directory. A peer's version can lead to the scan of one file in a
+// renamed directory before the event arrives. That file would otherwise be published as a move of its own.
 func (l lostDirs) scanAbovePairs() {
 	sc := l.sc
 	for _, p := range sc.renames.Pairs() {

@@ -26,11 +26,14 @@ import (
 // file from being read. After the decision the path is scanned again. If the move was published, the file then matches
 // its moved record.
 
-// A finding is a postponed scan of a path. It keeps the trigger and the evidence from the time when the path was found.
+// A finding is a postponed scan of a path. It remembers whether an event or a walk has named the path, and what the
+// events then showed about the kind of change.
 type finding struct {
 	path    string
 	trigger changecheck.Trigger
-	most    watcher.Change // the largest change that may have happened; 0: no evidence was in use
+	// most is the largest change that the events allowed for, such as a rename or a write. It is 0 if that is not
+	// known.
+	most watcher.Change
 }
 
 func (sc *scanner) findingAt(path string, trigger changecheck.Trigger) finding {
@@ -41,7 +44,7 @@ func (sc *scanner) findingAt(path string, trigger changecheck.Trigger) finding {
 	return f
 }
 
-// scanFinding runs the postponed scan f, with its original evidence.
+// scanFinding runs the postponed scan f, with what the events showed when it was postponed.
 func (sc *scanner) scanFinding(f finding) {
 	if f.most != 0 {
 		defer sc.evidence.Use(func(string) watcher.Change { return f.most })()
@@ -126,8 +129,8 @@ func (sc *scanner) hasLeft(inode uint64) bool {
 	return sc.renames.HasLeft(inode)
 }
 
-// noteNewName tells the matcher that path is a new name of the file now, if its inode has left another path. Otherwise
-// the matcher forgets any earlier file at path.
+// noteNewName tells package renames that the file described by now has turned up at path, if its inode has left another
+// path. Otherwise it makes that package forget any earlier file at path.
 func (sc *scanner) noteNewName(path string, now index.Disk) {
 	if !sc.hasLeft(now.Inode) {
 		sc.renames.Gone(path)
@@ -137,8 +140,8 @@ func (sc *scanner) noteNewName(path string, now index.Disk) {
 	sc.renames.Found(path, samefile.Observation{Disk: now, Born: born})
 }
 
-// noteEarlierNames calls noteNewName for the unpublished paths that were found before their old names were found
-// missing.
+// noteEarlierNames reports to package renames the unpublished paths that have turned out to be new names of renamed
+// files. They were found before their old names were found missing.
 func (sc *scanner) noteEarlierNames() {
 	note := func(path string, now index.Disk) {
 		if !sc.renames.Knows(path, now) {
@@ -163,8 +166,8 @@ func (sc *scanner) noteEarlierNames() {
 	}
 }
 
-// mayBeMove reports whether a rename may explain the whole difference between path and its record, so that a
-// provisional change is enough.
+// mayBeMove reports whether a rename may explain the whole difference between path and its record, so that the file
+// need not be read until the rename is decided.
 func (sc *scanner) mayBeMove(path string, info safefs.Info) bool {
 	if sc.replacesDir(path, info) {
 		return sc.renames.IsSought(sc.catalog.CurrentDisk(path).Inode)
@@ -179,7 +182,8 @@ func (sc *scanner) mayBeMove(path string, info safefs.Info) bool {
 	return !at.is(changedHere)
 }
 
-// changedProvisionally gives path a provisional change. The caller has checked mayBeMove.
+// changedProvisionally gives path a provisional change: a placeholder that is never published, and keeps the file from
+// being read until its rename is decided. The caller has checked mayBeMove.
 func (sc *scanner) changedProvisionally(path string, info safefs.Info, trigger changecheck.Trigger) {
 	f, attrs := sc.findingAt(path, trigger), merkle.Attributes{Kind: folder.KindOf(info.Kind), Mode: info.Mode}
 	if at := sc.at(path); at.is(provisional) {
@@ -211,8 +215,8 @@ func (sc *scanner) inReplacedDir(path string) bool {
 	})
 }
 
-// scanProvisional drops the provisional changes that no move can explain any more, and scans their paths again. It
-// reports whether there were any.
+// scanProvisional drops the placeholder changes of paths that were taken for the targets of moves and no longer can be,
+// and scans those paths again. It reports whether there were any.
 func (sc *scanner) scanProvisional() (scanned bool) {
 	for _, path := range sc.paths.sorted(provisional) {
 		if !sc.at(path).is(provisional) {
@@ -275,7 +279,8 @@ func (sc *scanner) scanAfterMoves(ended []*renames.Pair) {
 	}
 }
 
-// forgetPublishedOrigins makes the matcher forget the old names that have no pending change.
+// forgetPublishedOrigins makes package renames forget the old names that have no pending change, so that no new name is
+// paired with them any more.
 func (sc *scanner) forgetPublishedOrigins() {
 	pending := func(path string) bool { return sc.at(path).is(changedHere | beingRead | mustScan) }
 	sc.renames.KeepReported(pending)

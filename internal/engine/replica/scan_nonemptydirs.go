@@ -17,7 +17,8 @@ func (sc *scanner) recheckKeptDir(path string) {
 	}
 }
 
-// retryLeftBehind retries the deletion of all kept directories, because their contents may have gone without an event.
+// retryLeftBehind retries the deletion of the directories that a peer has deleted, and that were kept here for their
+// unsynced files. Those files may have gone without an event.
 func (sc *scanner) retryLeftBehind() {
 	for dir := range sc.paths.with(keptNonEmpty) {
 		if sc.catalog.Record(dir) == nil || sc.catalog.CurrentDisk(dir).Kind != merkle.Dir || sc.tree.Get(dir).Live() {
@@ -28,8 +29,8 @@ func (sc *scanner) retryLeftBehind() {
 	}
 }
 
-// clearKeptDir clears the flag keptNonEmpty and the problem of a directory that is gone or live again. It schedules a
-// scan of the directory's rule file, which was ignored while the directory was kept.
+// clearKeptDir is for a directory that was kept after a peer's deletion, and is now gone or synced again. It clears the
+// flag keptNonEmpty and the problem, and schedules a scan of the directory's rule file, which was ignored meanwhile.
 func (sc *scanner) clearKeptDir(dir string) {
 	if !sc.at(dir).is(keptNonEmpty) {
 		return

@@ -40,9 +40,9 @@ func (u *unfinishedFiles) observe(b watcher.Batch) {
 	}
 }
 
-// mayWait reports whether the file at path is of a kind that waits for its close. Rule files and editors' lock files do
-// not, because they matter while they are open. If an incoming version, a hold or a pass needs the change now, mayWait
-// also releases the file's present content for sending.
+// mayWait reports whether the file at path is of a kind whose publishing waits until its writer closes it. Rule files
+// and editors' lock files never wait, because they matter while they are open. If an incoming version, a held change or
+// a sync pass needs the change now, mayWait also lets the file be sent as it is.
 func (u *unfinishedFiles) mayWait(path string) bool {
 	if u.sc.at(path).is(inbound|onHold|onHoldBefore) || u.sc.endsSoon() {
 		u.Send(path, time.Now())
@@ -50,13 +50,14 @@ func (u *unfinishedFiles) mayWait(path string) bool {
 	return !u.sc.catalog.HasRules(path) && editors.DocumentOf(path) == ""
 }
 
-// skips reports whether a file need not be read, because it is known to be unfinished and still has to wait.
+// skips reports whether a file need not be read, because a program is still writing it and it would not be published
+// yet.
 func (u *unfinishedFiles) skips(path string, info safefs.Info) bool {
 	return u.Has(path) && u.mayWait(path) && u.StillWaits(path, info, time.Now())
 }
 
-// withholds reports whether a file that was just read is unfinished. If so, it drops any earlier change of the file,
-// which is out of date.
+// withholds reports whether a file that was just read must not be published until its writer closes it. If so, it drops
+// any earlier change of the file, which is out of date.
 func (u *unfinishedFiles) withholds(res *reader.Result) bool {
 	sc, path, info := u.sc, res.Path, res.Info
 	recorded, synced := sc.catalog.CurrentDisk(path), sc.tree.Get(path)
@@ -97,8 +98,8 @@ func (u *unfinishedFiles) found(c *change, open bool) {
 	}
 }
 
-// sendFor releases the unfinished files that the waiter w covers, and schedules their scan. It does so once for each
-// file, so that a program that keeps writing cannot prolong the wait.
+// sendFor lets the files that the waiter w covers be sent as they are, although programs are still writing them, and
+// schedules their scan. It does so once for each file, so that a program that keeps writing cannot prolong the wait.
 func (u *unfinishedFiles) sendFor(w *waiter) {
 	for _, path := range u.Waiting() {
 		if w.covers(path) && !w.sent[path] {
@@ -138,7 +139,8 @@ func (u *unfinishedFiles) prioritizeDeletions(w *waiter) {
 	}
 }
 
-// rescanClosed schedules a scan of the unfinished files whose wait has ended without an event.
+// rescanClosed schedules a scan of the files that were waiting for their writers to close them, and whose wait has
+// ended without an event.
 func (u *unfinishedFiles) rescanClosed(now time.Time) {
 	over, next := u.ReleaseFinished(now, func(path string) bool { return u.sc.at(path).is(beingRead | mustScan) })
 	for _, path := range over {

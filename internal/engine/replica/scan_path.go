@@ -34,7 +34,12 @@ import (
 //   - Within a batch or a listing, ignore rules come first, so that no path is judged by old rules. Missing paths
 //     come next, so that a new name can be paired with its old one.
 
-// observe handles a batch of events from the watcher.
+// observe handles a batch of events from the watcher. It rereads the ignore rules that have changed, scans the paths
+// that are gone, and then those that exist.
+//
+// An ordinary save of a file goes from here to found and foundFile, and then to hash, which queues the file for a
+// worker. In a later turn, hashed takes the worker's result and calls foundContent, which records the change with
+// ledger.changed. The other calls here concern renames, removed or new directories, open files, mounts and lost events.
 func (sc *scanner) observe(b watcher.Batch) {
 	sc.reports++
 	sc.unfinished.observe(b)
@@ -84,6 +89,7 @@ func (sc *scanner) observe(b watcher.Batch) {
 			sc.forceRehash(s.path) // it may have the ID, size and date of the old one, and FAT has no ctime
 		}
 		saved := sc.savedOver(s.path, b)
+		// This is the ordinary case: the reported path exists, and is compared with its record.
 		sc.found(s.path, s.info, changecheck.ByEvent)
 		if saved {
 			sc.renames.Explain(sc.catalog.CurrentDisk(s.path).Inode)
@@ -105,7 +111,7 @@ func (sc *scanner) observe(b watcher.Batch) {
 	}
 }
 
-// scanMarked scans the paths that other parts have marked.
+// scanMarked scans the paths for which other parts of the replica have requested a scan, by setting the flag mustScan.
 func (sc *scanner) scanMarked() {
 	for _, path := range sc.paths.sorted(mustScan) {
 		trigger := sc.at(path).trigger
@@ -140,7 +146,9 @@ func (sc *scanner) scanPath(path string, trigger changecheck.Trigger) {
 	}
 }
 
-// found continues the scan of a path that exists, and whose stat is info.
+// found continues the scan of a path that exists, and whose stat is info. It first deals with the special cases: an
+// ignored path, a replaced file or directory, and the new name of a rename. An ordinary file passes them all, and goes
+// on to foundFile in the final switch.
 func (sc *scanner) found(path string, info safefs.Info, trigger changecheck.Trigger) {
 	if d := sc.movedWithDir(path, info); d != nil {
 		d.findings = append(d.findings, sc.findingAt(path, trigger))

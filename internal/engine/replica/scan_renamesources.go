@@ -39,7 +39,8 @@ func (sc *scanner) findSources(found []statResult) {
 	}
 }
 
-// findListedSources calls findSources for the unrecorded entries of a batch of listings.
+// findListedSources looks for the old names of the unrecorded entries in a batch of listings, in case they were
+// renamed.
 func (sc *scanner) findListedSources(batch []listing) {
 	var found []statResult
 	for _, l := range batch {
@@ -53,7 +54,7 @@ func (sc *scanner) findListedSources(batch []listing) {
 	sc.findSources(found)
 }
 
-// findEarlierMoves calls findSources for paths that events have reported while a walk is still due, and for the
+// findEarlierMoves looks for the old names of paths that events have reported while a walk is still due, and of the
 // unrecorded directories above them. A program may have saved a file in a directory whose rename that walk has not
 // found yet.
 func (sc *scanner) findEarlierMoves(reported []statResult) {

@@ -24,7 +24,8 @@ import (
 //   - A file that a power loss may have changed: see package reread.
 //   - A file that changed during its read.
 
-// firstListsAfter reports whether the first scan has begun to list the folder after t, or has yet to begin.
+// firstListsAfter reports whether the first scan has begun to list the folder after t, or has yet to begin. That scan
+// then finds all changes from before t.
 func (sc *scanner) firstListsAfter(t time.Time) bool {
 	listed := sc.firstListed.Load()
 	return listed == 0 || t.UnixNano() < listed
@@ -66,7 +67,8 @@ func (sc *scanner) scanWritten(path string) {
 	sc.scanPath(path, trigger)
 }
 
-// beingRead reports whether a file is queued or being read, and unchanged since. With coarse times it returns false.
+// beingRead reports whether a file is queued for reading or being read, and still has the stat that it had then. It
+// returns false if the disk's timestamps are too coarse to prove that.
 func (sc *scanner) beingRead(path string, info safefs.Info) bool {
 	h := sc.at(path).hashing
 	return h != nil && h.info == info && !sc.tick.IsCoarse()
@@ -117,8 +119,7 @@ func (sc *scanner) readOnceMore(path string, d index.Disk) {
 }
 
 // readAgain starts the repeated reads that are due: those that readOnceMore has scheduled, once nothing is being hashed
-// or received; those of files whose rest has ended; and the next batch after an unclean boot. rereadSuspects handles
-// the files of a failed sync.
+// or received; the delayed reads of files that kept changing; and the next files to verify after a power loss.
 func (sc *scanner) readAgain(now time.Time) {
 	for path, due := range sc.reread.Due() {
 		if wait := due.Sub(now); wait > 0 {
@@ -178,16 +179,16 @@ func (sc *scanner) readAgainNow(covers func(path string) bool) {
 // waits for it. All other work goes on meanwhile.
 
 const (
-	shortRead     = 50 * time.Millisecond  // a read that was shorter than this is repeated without a rest
-	restFor       = 3                      // a rest is this many times as long as the read
-	longestRest   = 30 * time.Second       // the limit of the rest of a file whose size changes
-	maxDoublings  = 6                      // how often the rest doubles while the file keeps its size
-	ruleRest      = 100 * time.Millisecond // the rest of a rule file that may be half saved
-	restsToReport = 3                      // after this many rests, the status shows a problem
+	shortRead     = 50 * time.Millisecond  // a read that was shorter than this is repeated without a delay
+	restFor       = 3                      // the delay is this many times as long as the read
+	longestRest   = 30 * time.Second       // the longest delay for a file whose size changes
+	maxDoublings  = 6                      // how often the delay doubles while the file keeps its size
+	ruleRest      = 100 * time.Millisecond // the delay for a rule file that may be half saved
+	restsToReport = 3                      // after this many delays, the status shows a problem
 )
 
-// delayUnsteadyRead lets a file rest that has changed during a read of the duration took, and reports whether it did.
-// It does not if the read was short, or if the file has no writer any more.
+// delayUnsteadyRead delays the next read of a file that has changed while it was read, and reports whether it did. took
+// is the duration of that read. There is no delay if the read was short, or if the file has no writer any more.
 func (sc *scanner) delayUnsteadyRead(path string, h *hashState, took time.Duration) bool {
 	if took < shortRead || !sc.busyWriting(path) {
 		return false
@@ -212,7 +213,7 @@ func (sc *scanner) rest(path string, h *hashState, wait time.Duration) {
 	sc.loop.WakeIn(wait)
 }
 
-// endRest ends the rest of a file, so that it is read in this turn.
+// endRest ends the delay of a file's next read, if there is one, so that the file is read at once.
 func (sc *scanner) endRest(path string) {
 	if h := sc.at(path).hashing; h.resting() {
 		h.until, h.forPeers = time.Now(), false
@@ -220,7 +221,7 @@ func (sc *scanner) endRest(path string) {
 	}
 }
 
-// readUnsteady reads the files again whose rest is over.
+// readUnsteady starts the delayed reads whose time has come, such as those of files that kept changing.
 func (sc *scanner) readUnsteady(now time.Time) {
 	for path, p := range sc.paths.with(unsteady) {
 		h := p.hashing

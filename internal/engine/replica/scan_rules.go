@@ -43,7 +43,7 @@ func (sc *scanner) rereadOwnRules(path string) {
 }
 
 // handleRuleResult acts on the result of reading the rule file name in dir. It reports or clears the file's problem,
-// and applies changed rules. unsettled is as for refreshRules.
+// and applies changed rules. unsettled is true if the file may be half saved, so that its publishing is delayed.
 func (sc *scanner) handleRuleResult(dir, name string, changed bool, err error) (unsettled bool) {
 	path := merkle.Join(dir, name)
 	beingWritten := errors.Is(err, folder.ErrBeingWritten)
@@ -111,8 +111,8 @@ func (sc *scanner) foundBind(dir string, inode uint64) {
 }
 
 // skipsWatch reports whether the watcher should skip the contents of dir, because it is ignored or on another file
-// system. All directories are skipped while events are deferred, as for a carried folder, which each pass scans anyway.
-// Any goroutine may call skipsWatch.
+// system. All directories are skipped while the watching is deferred, as it is on a node that runs only for one pass or
+// command. Any goroutine may call skipsWatch.
 func (sc *scanner) skipsWatch(dir string) bool {
 	if sc.events.Deferred() || sc.rules.Ignored(dir, true) {
 		return true

@@ -22,8 +22,8 @@ func (sc *scanner) hasClash(path string) bool {
 	return sc.at(path).is(troubled) && sc.problems.Of(clashOwner, path) != nil
 }
 
-// reviewClash clears the problem of a clash that has ended, and has the directory scanned again for the files that the
-// clash has kept from being sent.
+// reviewClash checks whether the local repository or database at path still collides with an unselected one of the same
+// name. If not, it clears that problem, and has the directory scanned again for the files that were not sent.
 func (sc *scanner) reviewClash(path string) {
 	if sc.hasClash(path) && !sc.catalog.StillClashes(path) {
 		sc.problems.Clear(clashOwner, path)

@@ -189,11 +189,12 @@ type scan struct {
 	// queued holds a token while a batch waits for the loop, which keeps the walk from running far ahead.
 	queued chan struct{}
 
-	// known has the recorded directories during pass 1 of the first scan, and is nil otherwise.
+	// known has the recorded directories while the first scan lists only those, and is nil otherwise.
 	known map[string]bool
-	// newDirs has the directories for pass 3.
+	// newDirs has the unrecorded directories, which the first scan lists last.
 	newDirs []string
-	// differing has the paths for pass 2. Only the loop accesses it while batches are pending.
+	// differing has the paths that differ from their records. The first scan examines them after it has found all
+	// missing paths. Only the loop accesses it while batches are pending.
 	differing []statResult
 }
 
@@ -206,8 +207,8 @@ func (sc *scanner) recordedDirs() map[string]bool {
 	return dirs
 }
 
-// runLaterPasses runs passes 2 and 3 of the first scan. Pass 2 runs on the loop, in batches, so that other work can go
-// on.
+// runLaterPasses continues the first scan after the recorded directories are listed. It examines the paths that differ
+// from their records, on the loop and in batches so that other work can go on. Then it lists the new directories.
 func (s *scan) runLaterPasses() {
 	sc := s.sc
 	for more := true; more; {

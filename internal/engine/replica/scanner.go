@@ -26,10 +26,11 @@ type scanner struct {
 	onFirstScanListed func()
 
 	// Events.
-	evidence    changecheck.Tracker
-	reports     int                   // the number of batches of events so far
-	reported    session.RecentChanges // recently changed files, to tell a user's edit from bulk work
-	renamedHere func(from, to string) // see OnRename
+	evidence changecheck.Tracker
+	reports  int                   // the number of batches of events so far
+	reported session.RecentChanges // recently changed files, to tell a user's edit from bulk work
+	// renamedHere is called when a path that a user has locked was renamed. OnRename sets it.
+	renamedHere func(from, to string)
 
 	// Walks.
 	scans        int // the number of running walks: 0 or 1
@@ -47,8 +48,10 @@ type scanner struct {
 	spans        dirtyranges.Tracker
 	unfinished   unfinishedFiles
 	replacedDirs []replacedDir // the directories that were recently replaced by others
-	laterDirs    []string      // see noteLaterDir
-	eventLane    dirQueue      // the new directories that events have reported
-	scanLane     dirQueue      // the new directories that walks have listed
-	adoptLane    dirQueue      // takes the directories of scanLane that a peer has announced
+	// laterDirs has the directories that a user has put in the place of synced ones, until their creation is published.
+	laterDirs []string
+	eventLane dirQueue // the new directories that events have reported
+	scanLane  dirQueue // the new directories that walks have listed
+	// adoptLane has the directories from scanLane that a peer has announced too, and that are therefore read sooner.
+	adoptLane dirQueue
 }
