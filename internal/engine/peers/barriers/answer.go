@@ -9,16 +9,20 @@ import (
 	"resonate/syncproto"
 )
 
-// This file answers the barriers of peers. barriers.go describes the whole.
+// This file answers the barriers of peers. barriers.go describes the whole, and syncproto.Barrier explains the fields
+// of the message, such as Asked, Only, Fence and Comes.
 
-// A reply is a peer's barrier that this node has not answered yet. The asker may hear of other nodes' versions only
-// through this node. So the answer waits until the other peers have answered a barrier of this node, and their versions
-// of paths have arrived.
+// A reply is a peer's barrier that this node has not answered yet. It records what the answer still waits for: see the
+// steps at Set.Answer.
 type reply struct {
-	to    *session.Peer
-	asks  *syncproto.Barrier
-	on    *Barrier // the barrier for the other peers; nil: it has passed
+	to   *session.Peer
+	asks *syncproto.Barrier
+	// on is this node's barrier for its other peers, which has to pass before paths is filled. If there is no forwarded
+	// barrier, the one of the field fence takes this place. It is nil once paths is filled.
+	on    *Barrier
 	fence *Barrier // the barrier that finds the absent peers, and closes their sessions
+	// paths are the paths whose incoming versions this node has yet to apply, so that it can announce them to the
+	// asker.
 	paths []string
 	since time.Time
 }
@@ -34,13 +38,25 @@ func (bs *Set) awaitsNewEntries(a *reply) bool {
 	return true
 }
 
-// Answer answers p's barrier: at once, or when the versions that other peers announced are in place here.
+// Answer handles the barrier m of the peer p. p may hear of other nodes' versions only through this node, so the answer
+// takes up to three steps:
+//
+//  1. This node asks its other peers. If m.Asked is not empty, it forwards the barrier to the peers that are not listed
+//     there. With m.Fence, it also probes all peers but p, and disconnects those that stay silent, because one of them
+//     may be the last lock holder. With m.NewEntries, it waits until its own new entries in m's scope are published.
+//  2. It waits until it has applied the incoming versions in m's scope that p may get only from this node.
+//  3. It queues the answer behind the announcements for p.
+//
+// If the first two steps have nothing to wait for, or too many replies are pending, Answer goes straight to the third.
+// Otherwise it tells p that the answer will follow (Comes), and SendReplies finishes the steps in later turns.
 func (bs *Set) Answer(p *session.Peer, m *syncproto.Barrier) {
+	// p repeats a barrier while it waits for the answer.
 	if slices.ContainsFunc(bs.replies, func(a *reply) bool { return a.to == p && a.asks.ID == m.ID }) {
 		bs.host.Send(p, &syncproto.Barrier{ID: m.ID, Comes: true})
 		return
 	}
 	a := &reply{to: p, asks: m, since: time.Now()}
+	// Step 1: ask the other peers.
 	if m.Fence && len(bs.replies) < session.MaxUnanswered {
 		a.fence = bs.begin(Barrier{skipAbsent: true, fence: true}, bs.except(p.ID)...)
 	}
@@ -52,9 +68,11 @@ func (bs *Set) Answer(p *session.Peer, m *syncproto.Barrier) {
 		a.on = bs.askAndForward(Barrier{about: about, only: m.Only, passOn: m.Fence}, m.Asked)
 	}
 	if a.on == nil {
+		// Nothing was forwarded, so step 2 begins when the probe for silent peers, if any, has passed.
 		a.on, a.fence = a.fence, nil
 	}
 	if a.on == nil {
+		// No peer has to answer first, so step 2 begins now.
 		a.paths = bs.host.ToRelay(a.to, a.asks)
 	}
 	if a.on == nil && len(a.paths) == 0 && !m.NewEntries || len(bs.replies) >= session.MaxUnanswered {
@@ -65,7 +83,8 @@ func (bs *Set) Answer(p *session.Peer, m *syncproto.Barrier) {
 	bs.host.Send(p, &syncproto.Barrier{ID: m.ID, Comes: true})
 }
 
-// SendReplies answers the peers' barriers that wait for nothing any more. It runs at the end of a turn.
+// SendReplies continues the steps of Answer for the pending barriers of peers, and answers those that wait for nothing
+// any more. It drops those whose sessions have ended. It runs at the end of a turn.
 func (bs *Set) SendReplies() {
 	bs.replies = slices.DeleteFunc(bs.replies, func(a *reply) bool {
 		if !a.on.Passed() || !a.fence.Passed() || bs.awaitsNewEntries(a) {

@@ -26,10 +26,14 @@ import (
 )
 
 const (
-	// AnswerTime is how long a barrier waits for peers. After Persist, it is how long they may be silent.
-	AnswerTime  = 3 * time.Second
-	ContentTime = time.Minute // how long it waits for a peer that says that it is still receiving
-	// askAgain is the interval at which a barrier is repeated after Persist, because a peer may drop one.
+	// AnswerTime is how long a barrier waits for its peers' answers. If Persist was called on the barrier, it is
+	// instead how long the peers may send nothing at all.
+	AnswerTime = 3 * time.Second
+	// ContentTime is how long a barrier waits once a peer has said that its answer will follow, because that peer is
+	// still receiving versions.
+	ContentTime = time.Minute
+	// askAgain is the interval at which a barrier without a fixed timeout (see Persist) is sent again, because a busy
+	// peer may drop one.
 	askAgain = 10 * time.Second
 )
 
@@ -46,8 +50,8 @@ type Host interface {
 	// ToRelay returns the paths in the scope of a peer's barrier whose incoming versions that peer may hear of only
 	// through this node.
 	ToRelay(to *session.Peer, m *syncproto.Barrier) []string
-	// Relays reports whether the version of a path that ToRelay has returned is still being received, and will arrive
-	// without a user's help.
+	// Relays reports whether this node is still receiving a version of path that it has to pass on to the peer to, and
+	// whether that version will arrive without a user's help.
 	Relays(to *session.Peer, path string) bool
 	// HasUnpublished reports whether new entries at or below path, which already existed at the time at, are not
 	// published yet.
@@ -88,18 +92,21 @@ func (bs *Set) NewID() uint64 {
 // Len returns how many barriers of this node are open.
 func (bs *Set) Len() int { return len(bs.open) }
 
-// Owed returns what earlier lock holders had seen.
+// Owed returns the vector of the changes that the earlier holders of this node's locks had seen. This node has to catch
+// up with them.
 func (bs *Set) Owed() merkle.Vector { return bs.owed }
 
-// Owe adds v to the vector that Owed returns.
+// Owe records that this node has to catch up with the changes in v, like with those that earlier lock holders had seen.
 func (bs *Set) Owe(v merkle.Vector) { bs.owed = bs.owed.Join(v) }
 
-// Probe begins a barrier that does not wait for absent peers. It returns nil if there is nobody to wait for.
+// Probe begins a barrier that finds out whether peers still answer. It stops waiting for a peer that has been silent
+// for session.SilentTime. It returns nil if there is nobody to wait for.
 func (bs *Set) Probe(peers ...*session.Peer) *Barrier {
 	return bs.begin(Barrier{skipAbsent: true}, peers...)
 }
 
-// AskLost begins a barrier for a node that has lost the lock of a scope, which it held with token.
+// AskLost begins a barrier after this node has lost the lock of a scope, which it held with token. The answers say
+// whether a peer has lost the same lock later: see LostLater.
 func (bs *Set) AskLost(about locking.Scope, token merkle.Token, peers ...*session.Peer) *Barrier {
 	return bs.begin(Barrier{about: about, lost: token}, peers...)
 }
@@ -118,8 +125,8 @@ func (b *Barrier) Answered() []merkle.NodeID {
 // LostLater reports whether a peer has answered AskLost that it has lost the same lock later.
 func (b *Barrier) LostLater() bool { return b.later }
 
-// FencedWithin reports whether b was begun less than d ago, for a lock whose last holder did not release it. b may be
-// nil.
+// FencedWithin reports whether b was begun less than d ago, and disconnects silent peers because the last holder of its
+// lock may have vanished without releasing it. b may be nil.
 func (b *Barrier) FencedWithin(d time.Duration) bool {
 	return b != nil && b.fence && time.Since(b.since) < d
 }
@@ -153,13 +160,17 @@ type Barrier struct {
 	asked      []merkle.NodeID // the nodes already asked, which peers skip; nil: peers do not forward it
 	skipAbsent bool            // absent peers are not waited for, because a change waits for the barrier
 
-	lowPriority bool      // see syncproto.Barrier
-	newEntries  bool      // see syncproto.Barrier
-	persistent  bool      // see Persist
-	repeated    time.Time // when the peers were last asked again
+	// lowPriority lets the peers send the announcements ahead of the answer at their usual pace.
+	lowPriority bool
+	// newEntries asks the peers to publish their new entries in the scope before they answer.
+	newEntries bool
+	// persistent makes the barrier wait for as long as bytes come from its peers: see Persist.
+	persistent bool
+	repeated   time.Time // when the peers were last asked again
 
-	fence  bool         // the connections to peers that do not answer are closed: see syncproto.Barrier
-	passOn bool         // the peers are asked to set fence too
+	fence bool // the connections to peers that do not answer are closed: see syncproto.Barrier
+	// passOn asks the peers to disconnect their own silent peers too.
+	passOn bool
 	lost   merkle.Token // the token of the lock that this node has lost: see AskLost
 	later  bool         // a peer has lost the same lock later
 }
@@ -256,8 +267,8 @@ func hasNothing(p *session.Peer) bool { return !p.Compared && p.SendOnly && p.Ro
 // errSilent ends the session with a peer that may have lost a lock.
 var errSilent = errors.New("it does not respond, and may have lost a lock")
 
-// giveUp is called when b stops waiting for a peer. If b fences and the peer is absent, it closes the session. It
-// always returns true.
+// giveUp is called when b stops waiting for p. If b has to cut off a vanished lock holder (b.fence), and p has long
+// been silent, it closes the session with p. It always returns true.
 func (b *Barrier) giveUp(bs *Set, p *session.Peer, now time.Time) bool {
 	if b.fence && p.Silence.Absent(now) && bs.peers[p.ID] == p {
 		p.Close(errSilent)
@@ -280,7 +291,8 @@ func (bs *Set) askCompared(b *Barrier) {
 	}
 }
 
-// Expire stops waiting for peers that have gone or take too long.
+// Expire makes the open barriers stop waiting for peers that have gone or take too long. It also sends the requests
+// that are due, and drops the barriers that have passed.
 func (bs *Set) Expire(now time.Time) {
 	for id, b := range bs.open {
 		if b.persistent {
@@ -303,8 +315,8 @@ func (bs *Set) Expire(now time.Time) {
 	}
 }
 
-// prolong extends the timeout of a persistent barrier to AnswerTime after the last byte from its peers. Every askAgain,
-// it marks them as not asked, so that the request is repeated.
+// prolong moves the timeout of b to AnswerTime after the last byte from the peers that have yet to answer. Every
+// askAgain, it marks those peers as not asked, so that the request is repeated.
 func (b *Barrier) prolong(now time.Time) {
 	again := now.Sub(b.repeated) >= askAgain
 	for p := range b.silent {

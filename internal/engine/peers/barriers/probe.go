@@ -18,8 +18,9 @@ const (
 // A Prober finds out during a wait whether peers are absent. The zero value has not begun.
 type Prober struct{ since, probed time.Time }
 
-// Probe sends a probe to each peer that does not owe an answer already, if the wait has lasted ProbeAfter and the last
-// probe is ProbeAgain old. It reports whether that was so.
+// Probe sends a barrier, as a test for a sign of life, to each peer that does not owe an answer already. It does so
+// only if the caller's wait has lasted ProbeAfter and the last probe is ProbeAgain old, and reports whether that was
+// the case.
 func (w *Prober) Probe(bs *Set, now time.Time) bool {
 	if w.since.IsZero() {
 		w.since = now

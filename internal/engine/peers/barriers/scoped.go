@@ -18,7 +18,8 @@ func (bs *Set) AskAbout(p *session.Peer, about locking.Scope) *Barrier {
 	return b
 }
 
-// AskForNewEntries is AskAbout for a subtree, in which the peer first publishes the new entries that it has now.
+// AskForNewEntries begins a barrier that asks one peer to publish the new entries that it now has at and below path,
+// and to announce all that it has there. It waits for as long as the peer keeps sending.
 func (bs *Set) AskForNewEntries(p *session.Peer, path string) *Barrier {
 	b := bs.begin(Barrier{about: locking.Scope{Kind: locking.Tree, Path: path}, only: true, newEntries: true}, p)
 	b.Persist()

@@ -33,9 +33,10 @@ type Host interface {
 	GivesUp(to *session.Peer, file string) bool
 	// Search looks for a content under any name, for a peer that needs it at path. Locate finds it afterwards.
 	Search(to *session.Peer, path string, content merkle.Hash, size int64) error
-	// MayOffer reports whether a file that is being read is worth offering.
+	// MayOffer reports whether peers should be invited to fetch a large file while this node is still hashing it.
 	MayOffer(path string, info safefs.Info) bool
-	// MayUndo reports whether a change of path is undone if its command fails. It is then not offered.
+	// MayUndo reports whether a change of path will be undone if the command that makes it fails. Peers are then not
+	// invited to fetch the file before it is announced.
 	MayUndo(path string) bool
 	// ReadAgain has a synced file read again. It returns false if a change of the file is known already.
 	ReadAgain(path string) bool
@@ -63,8 +64,8 @@ type Options struct {
 
 // A Server serves the files of one replica. Any goroutine may call its methods, unless they say otherwise.
 type Server struct {
-	// OfferPause is how long a file is read before it is offered, and the time between offers of further blocks. Tests
-	// may change it before the replica runs.
+	// OfferPause is how long a large file is hashed before peers are offered its first blocks for download, and the
+	// time between offers of further blocks. Tests may change it before the replica runs.
 	OfferPause time.Duration
 
 	o       Options
@@ -128,7 +129,8 @@ type file struct {
 	unverified string // its path, if it may have been written to since the scan of a pass
 }
 
-// find opens a file that has the given content. An offered content is found under the path of its offer.
+// find opens a file that has the given content. For a file that peers may fetch while it is still being hashed, content
+// is the random name under which it was offered.
 func (s source) find(path string, content merkle.Hash) (file, error) {
 	if safefs.Valid(path) != nil || folder.IsOurs(path) {
 		return file{}, syncproto.ErrGone
@@ -202,10 +204,12 @@ func (s source) List(path string, content merkle.Hash) (list merkle.BlockList, e
 	return list, nil
 }
 
-// Search answers the searches of syncproto.Serve.
+// Search looks for a content under any name, because the peer needs it at path and could not fetch it. syncproto.Serve
+// calls it.
 func (s source) Search(path string, content merkle.Hash, size int64) error {
 	return s.server.o.Host.Search(s.to, path, content, size)
 }
 
-// Brief implements syncproto.BriefSource.
+// Brief reports whether served files must be kept open only briefly, because on this system an open file blocks other
+// programs. It implements syncproto.BriefSource.
 func (source) Brief() bool { return safefs.HandlesBlock }

@@ -23,7 +23,8 @@ import (
 // offerPause is the default of Server.OfferPause.
 const offerPause = 100 * time.Millisecond
 
-// An offer is a large file that is being read.
+// An offer lets peers fetch the blocks of a large file while this node is still hashing it, before the file is
+// announced.
 type offer struct {
 	path string
 	name merkle.Hash // random: replaces the file hash, which is not known yet
@@ -38,8 +39,8 @@ type offer struct {
 	made bool             // some blocks have been offered
 }
 
-// offers are the offers that peers may fetch from: the open one, whose file is being read, and the one before it, which
-// peers may still be fetching. It is safe for concurrent use.
+// offers tracks the files that peers may fetch before they are announced: the one that is being hashed (open), and the
+// one before it, which peers may still be fetching. It is safe for concurrent use.
 type offers struct {
 	sending transfer.Uploads // the progress of the peers, for offered and announced files
 
@@ -47,8 +48,9 @@ type offers struct {
 	open, earlier *offer
 }
 
-// begin opens an offer. It returns nil if another is open, if the file has several hard links, or if the same file was
-// just offered. That happens when a file is read twice, after a rename or an event during the read.
+// begin registers a file that is about to be hashed, so that peers can fetch it meanwhile. It returns nil if another
+// file is registered, if the file has several hard links, or if the same file was just offered. That happens when a
+// file is read twice, after a rename or an event during the read.
 func (o *offers) begin(path string, info safefs.Info) *offer {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -60,7 +62,8 @@ func (o *offers) begin(path string, info safefs.Info) *offer {
 	return o.open
 }
 
-// end closes the open offer.
+// end records that the hashing of the current file has ended. If some of its blocks were offered to peers, they can
+// still fetch them.
 func (o *offers) end() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -70,7 +73,8 @@ func (o *offers) end() {
 	o.open = nil
 }
 
-// has reports whether a path was offered under a name.
+// has reports whether peers may fetch the unannounced file at path by name, the random value that stands in for its
+// hash.
 func (o *offers) has(path string, name merkle.Hash) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -78,7 +82,8 @@ func (o *offers) has(path string, name merkle.Hash) bool {
 	return is(o.open) || is(o.earlier)
 }
 
-// SplitLong reads a large file into blocks, and offers it meanwhile.
+// SplitLong splits a large file into blocks and hashes them. Meanwhile it offers the finished blocks to the peers, so
+// that their downloads can begin early.
 func (s *Server) SplitLong(path string, source io.ReaderAt, info safefs.Info) (merkle.BlockList, error) {
 	o := s.offers.begin(path, info)
 	if o == nil {
@@ -95,7 +100,8 @@ func (s *Server) SplitLong(path string, source io.ReaderAt, info safefs.Info) (m
 	return list, err
 }
 
-// grown adds blocks that were read, and offers them if that is due.
+// grown adds newly hashed blocks to o, and has their hashes sent to the peers if OfferPause has passed since the last
+// time.
 func (s *Server) grown(o *offer, list merkle.BlockList) {
 	o.mu.Lock()
 	o.list = append(o.list, list...)
@@ -130,7 +136,8 @@ func (s *Server) sendOffer(o *offer) {
 	}
 }
 
-// WithdrawOffer ends the offer of path, because the file has changed. After a mere rename, the offer is still good.
+// WithdrawOffer tells the peers to stop their early downloads of path, if the file was written to since its blocks were
+// offered. now describes the file as it is. After a mere rename, the downloads go on.
 func (s *Server) WithdrawOffer(path string, now safefs.Info) {
 	o := s.offers.takeBack(path, now)
 	if o == nil {

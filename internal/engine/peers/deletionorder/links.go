@@ -10,11 +10,12 @@ import (
 // A deployment unpacks a release, and then points a link at it. The link is tiny, and would arrive long before the
 // release, so the peer would serve half a site. A link therefore waits for the earlier new entries below its target.
 
-// AddLink adds a link, unless it is in the queue with that target. It waits at least until Place is called.
+// AddLink adds an incoming symbolic link, which has to wait for the earlier new entries below its target. It does
+// nothing if the link is in the queue with that target. The link waits at least until Place is called.
 func (q *Queue) AddLink(path, target string) { q.addFollower(&entry{path: path, target: target}) }
 
-// ReleaseLinks removes the placed links that no longer wait for an entry of their targets, and calls resume for each.
-// awaits reports whether a link has to wait for a file.
+// ReleaseLinks removes the symbolic links that no longer wait for an entry below their targets, and calls resume for
+// each. It skips the links that Place has not put in order yet. awaits reports whether a link has to wait for a file.
 func (q *Queue) ReleaseLinks(awaits func(link, file string) bool, resume func(path string)) {
 	if len(q.links) == 0 {
 		return

@@ -20,18 +20,25 @@ import (
 	"time"
 )
 
-// A Queue has the new files and the waiting followers of one session, by path.
+// A Queue has the new files that one peer has announced, and that peer's deletions and symbolic links that wait for
+// them. The deletions and links are called followers.
 type Queue struct {
-	placed       list.List // of *entry, the oldest first
-	unplaced     list.List // of *entry: the followers that earlier files may still have to precede
-	files        map[string]*list.Element
-	followers    map[string]*list.Element
-	links        map[string]bool // the followers that are links
-	displaceable int             // how many followers in placed may still lose their places
-	awaited      string          // the file at which Release has last stopped early
-	anyDisplaced bool            // see TakeDisplaced
-	run          *Run            // the latest
-	smallestRun  *Run            // the smallest run that Release has left waiting; nil if unknown
+	placed list.List // of *entry, the oldest first
+	// unplaced lists, as *entry, the deletions and links that have no position yet, because the peer may still announce
+	// files that came before them.
+	unplaced  list.List
+	files     map[string]*list.Element
+	followers map[string]*list.Element
+	links     map[string]bool // the followers that are links
+	// displaceable counts the deletions and links in placed that RemoveFile may still move back to unplaced.
+	displaceable int
+	awaited      string // the file at which Release has last stopped early
+	anyDisplaced bool   // see TakeDisplaced
+	// run is the latest series of closely spaced deletions.
+	run *Run
+	// smallestRun is the series of deletions with the fewest bytes that Release has left waiting, or nil if that is
+	// unknown.
+	smallestRun *Run
 }
 
 type entry struct {
@@ -68,7 +75,8 @@ func (q *Queue) AddFile(path, with string, size int64) {
 }
 
 // RemoveFile removes a file. If it has not arrived, it may be announced again, perhaps under another name. So the
-// followers behind it become unplaced again, but each only once, so that they cannot wait forever.
+// deletions and links behind it lose their positions, and wait for the next call of Place. That happens to each only
+// once, so that they cannot wait forever.
 func (q *Queue) RemoveFile(path string, arrived bool) {
 	file := q.files[path]
 	if file == nil {
@@ -86,8 +94,8 @@ func (q *Queue) RemoveFile(path string, arrived bool) {
 	delete(q.files, path)
 }
 
-// TakeDisplaced reports whether followers have lost their places since the last call. Before they are placed again, the
-// peer has to announce all that it has.
+// TakeDisplaced reports whether deletions or links have lost their positions in the queue since the last call. The peer
+// then has to announce all that it has, before Place is called for them again.
 func (q *Queue) TakeDisplaced() bool {
 	anyDisplaced := q.anyDisplaced
 	q.anyDisplaced = false
@@ -97,7 +105,8 @@ func (q *Queue) TakeDisplaced() bool {
 // AddDeletion adds a deletion, unless it is in the queue. It waits at least until Place is called.
 func (q *Queue) AddDeletion(path string, size int64) { q.addFollower(&entry{path: path, size: size}) }
 
-// addFollower adds an unplaced follower. An earlier one of its path keeps its place if it has the same target, or none.
+// addFollower adds a deletion or a link, which has no position among the files until Place is called. If the queue has
+// the same deletion or link already, that one stays where it is.
 func (q *Queue) addFollower(e *entry) {
 	q.RemoveFile(e.path, false)
 	if el := q.followers[e.path]; el != nil && el.Value.(*entry).target == e.target {
@@ -126,10 +135,11 @@ func (q *Queue) RemoveFollower(path string) bool {
 	return true
 }
 
-// HasUnplaced reports whether followers wait for Place.
+// HasUnplaced reports whether some deletions or links have no position among the files yet, and so wait for Place.
 func (q *Queue) HasUnplaced() bool { return q.unplaced.Len() > 0 }
 
-// Place puts the unplaced followers behind all files. Call it when the peer has announced all that preceded them.
+// Place puts the deletions and links that have no position yet behind all files. Call it when the peer has announced
+// all that preceded them.
 func (q *Queue) Place(now time.Time) {
 	for q.HasUnplaced() {
 		e := q.unplaced.Remove(q.unplaced.Front()).(*entry)
@@ -144,8 +154,9 @@ func (q *Queue) Place(now time.Time) {
 	}
 }
 
-// Release removes the placed deletions that no earlier file could replace, and calls resume for each. Only the files
-// for which isComing is true count.
+// Release removes the deletions that need not wait any more, because no file ahead of them could replace what they
+// delete, and calls resume for each. Only the files for which isComing is true count. It skips the deletions that still
+// wait for Place.
 func (q *Queue) Release(isComing func(path string) bool, resume func(path string)) {
 	var smallest entry // the smallest file so far that is still coming
 	var smallestRun *Run
@@ -170,7 +181,8 @@ func (q *Queue) Release(isComing func(path string) bool, resume func(path string
 	q.smallestRun = smallestRun
 }
 
-// Awaited reports whether a follower is in the queue, and a file that it waits for, if one is known.
+// Awaited reports whether a deletion or link at path waits in the queue, and returns a file that it waits for, if one
+// is known.
 func (q *Queue) Awaited(path string) (file string, waits bool) {
 	el := q.followers[path]
 	if el == nil {

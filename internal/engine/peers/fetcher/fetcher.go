@@ -65,10 +65,13 @@ type Table struct {
 	c          Config
 	rows       map[merkle.Hash]row
 	prefetches []*Prefetch
-	ended      []func() Result // one for each fetch or search that has ended; Results runs them
-	canceling  int             // downloads of removed wants that have not ended yet
-	lastDirect time.Time       // when a version from a direct peer was last handled
-	nextWalk   time.Time       // when inFolder may walk the tree again
+	// ended has a function for each fetch or search that has ended. Results calls it to get the result.
+	ended     []func() Result
+	canceling int // downloads of removed wants that have not ended yet
+	// lastDirect is when a version was last handled that came from a direct peer: one whose changes do not travel
+	// through the gateways of sites.
+	lastDirect time.Time
+	nextWalk   time.Time // when inFolder may walk the tree again
 }
 
 // A row is the table's entry for one content hash: the versions that want the content, and where it comes from.
@@ -98,7 +101,8 @@ type Want struct {
 	full    *diskspace.FullError // set if the last fetch failed for lack of disk space
 	lacking []merkle.NodeID      // the peers that have searched for the content in vain
 
-	// Failed fetches: all, those since a new supplier announced the version, and those since a peer connected.
+	// These count the failed fetches: all of them, those since another peer that has the content announced the version,
+	// and those since a peer connected.
 	failures, failuresSinceSupplier, failuresSinceJoin int32
 
 	state        State
@@ -131,7 +135,8 @@ func (w *Want) Refused() int64 {
 	return w.full.Need.Bytes
 }
 
-// hasRow reports whether the wants for e are kept in a row. Only files that are not empty have a content to share.
+// hasRow reports whether the table lists the requests for e under its content hash. Only files that are not empty have
+// a content to share.
 func hasRow(e *merkle.Entry) bool { return e.Kind == merkle.File && e.Size > 0 }
 
 // Add registers w as the want for the version e of path. Nothing is fetched before Start.
@@ -167,7 +172,8 @@ func (t *Table) Remove(w *Want) {
 	t.store(w.entry.Content, r)
 }
 
-// store writes a row back, or deletes it if it is empty.
+// store saves r as the table's entry for content. It deletes the entry if no version wants the content and no download
+// of it is left.
 func (t *Table) store(content merkle.Hash, r row) {
 	if len(r.wants) == 0 && r.download == nil {
 		delete(t.rows, content)
@@ -176,8 +182,8 @@ func (t *Table) store(content merkle.Hash, r row) {
 	}
 }
 
-// IsBusy reports whether a want that got a BusyError for path must still wait for a prefetch, or for a canceled
-// download of content.
+// IsBusy reports whether a fetch of content that got a BusyError for path must still wait: for the early download of a
+// file that is not announced yet, or for a canceled download of content.
 func (t *Table) IsBusy(path string, content merkle.Hash) bool {
 	other := t.rows[content].download
 	return t.PrefetchAt(path) != nil || other != nil && other.path == path && !other.listed

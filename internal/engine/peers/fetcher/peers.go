@@ -21,9 +21,9 @@ func (t *Table) isConnected(p *session.Peer) bool { return t.c.Peers[p.ID] == p 
 
 func isDirect(p *session.Peer) bool { return !p.Indirect }
 
-// peersFor returns the peers to fetch from: the connected suppliers of the version, or else its other announcers, which
-// may have got the content since. If there are none, or they have failed too often, it returns one of all connected
-// peers, a different one at each try.
+// peersFor returns the peers to fetch from: the connected ones that have announced the version and have its content, or
+// else the others that have announced it, which may have got the content since. If there are none, or they have failed
+// too often, it returns one of all connected peers, a different one at each try.
 func (t *Table) peersFor(w *Want, req Request, try int) []*session.Peer {
 	peers := t.Rank(req.Suppliers)
 	if len(peers) == 0 {
@@ -36,8 +36,8 @@ func (t *Table) peersFor(w *Want, req Request, try int) []*session.Peer {
 	return []*session.Peer{all[try%len(all)]}
 }
 
-// Rank returns the connected peers among announcers, the latest first, and silent ones last. It leaves out the indirect
-// ones if there are others.
+// Rank returns the connected peers among announcers, the latest first, and silent ones last. It leaves out the peers in
+// other sites whose changes come through gateways, unless there are no others.
 func (t *Table) Rank(announcers []*session.Peer) (peers []*session.Peer) {
 	for _, p := range slices.Backward(announcers) {
 		if t.isConnected(p) && !slices.Contains(peers, p) {
@@ -75,10 +75,12 @@ func trueLast(a, b bool) int {
 	return -1
 }
 
-// SupplierAdded records that there is a new supplier, so that the suppliers are asked first again.
+// SupplierAdded records that another peer with the content has announced the version. The peers that have announced it
+// are then asked first again.
 func (w *Want) SupplierAdded() { w.failuresSinceSupplier = 0 }
 
-// UseSuppliers lets a running download use the suppliers that have announced the version since it began.
+// UseSuppliers lets a running block-wise download also fetch from suppliers, the peers that have announced the version
+// and have its content.
 func (t *Table) UseSuppliers(w *Want, suppliers []*session.Peer) {
 	if w.state == Fetching && w.job.IsLong() {
 		for _, p := range t.Rank(suppliers) {
@@ -107,7 +109,8 @@ const (
 	maxRelayWait = 30 * time.Minute
 )
 
-// awaitsRelay reports whether a fetch should wait for a direct peer, because all of peers are indirect.
+// awaitsRelay reports whether a fetch should wait until a nearer peer has the content, because all of peers are in
+// other sites, and their changes are meant to come through gateways.
 func (t *Table) awaitsRelay(w *Want, req Request, peers []*session.Peer, now time.Time) bool {
 	if w.urgent || req.AnyPeer || len(req.Announcers) == 0 || slices.ContainsFunc(peers, isDirect) {
 		return false
@@ -117,8 +120,8 @@ func (t *Table) awaitsRelay(w *Want, req Request, peers []*session.Peer, now tim
 	return min(waited, now.Sub(t.lastDirect)) < limit && waited < max(limit, maxRelayWait)
 }
 
-// Arrived records that a version from announcers has been handled. If one of them is a direct peer, the fetches that
-// wait for a direct peer go on waiting.
+// Arrived records that a version from announcers has been handled. If one of them exchanges changes with this node
+// directly, and not through the gateways of sites, the fetches that wait for a nearer peer go on waiting.
 func (t *Table) Arrived(announcers []*session.Peer) {
 	if slices.ContainsFunc(announcers, isDirect) {
 		t.lastDirect = time.Now()

@@ -18,7 +18,8 @@ import (
 // changes nothing in the tree or the folder, and each block is verified by its hash. If the file is never announced,
 // the partial download expires like any other.
 
-// A Prefetch is the download of an offered file. Each peer has at most one that is not ending.
+// A Prefetch is the download of a large file that a peer offers while it is still hashing it, before the file is
+// announced. Each peer has at most one that is not ending.
 type Prefetch struct {
 	*transfer.Job
 	Since time.Time
@@ -27,7 +28,8 @@ type Prefetch struct {
 	ending bool // stop was called, so no more blocks are requested
 }
 
-// Prefetches returns the running prefetches. The caller must not change the list.
+// Prefetches returns the running downloads of files that peers have offered ahead of their announcements. The caller
+// must not change the list.
 func (t *Table) Prefetches() []*Prefetch { return t.prefetches }
 
 func (t *Table) findPrefetch(match func(*Prefetch) bool) *Prefetch {
@@ -37,7 +39,7 @@ func (t *Table) findPrefetch(match func(*Prefetch) bool) *Prefetch {
 	return nil
 }
 
-// PrefetchAt returns the prefetch of a path, or nil.
+// PrefetchAt returns the download of path that has begun ahead of the file's announcement, or nil.
 func (t *Table) PrefetchAt(path string) *Prefetch {
 	return t.findPrefetch(func(j *Prefetch) bool { return j.Path == path })
 }
@@ -61,8 +63,8 @@ func (t *Table) IsNew(m *syncproto.Offer) bool {
 	return true
 }
 
-// StartPrefetch ends the peer's previous prefetch, and starts one for a new offer. The caller must then pass the same
-// offer to Offered.
+// StartPrefetch starts to download the file that p offers in m while it is still hashing it, and ends the previous
+// early download from p. The caller must then pass the same offer to Offered.
 func (t *Table) StartPrefetch(p *session.Peer, m *syncproto.Offer) error {
 	t.EndPrefetchFrom(p)
 	job, err := t.c.Receiver.Prefetch(p.Source, m)
@@ -79,7 +81,8 @@ func (t *Table) StartPrefetch(p *session.Peer, m *syncproto.Offer) error {
 	return nil
 }
 
-// Offered adds blocks to a peer's prefetch, if it has one. An offer that does not continue the prefetch ends it.
+// Offered adds the blocks in m to the running download of a file that p is still hashing, if there is one. An offer
+// that does not continue that download ends it.
 func (t *Table) Offered(p *session.Peer, m *syncproto.Offer) {
 	j := t.prefetchFrom(p)
 	if j == nil {
@@ -93,8 +96,8 @@ func (t *Table) Offered(p *session.Peer, m *syncproto.Offer) {
 	p.Source.Put(j.Job) // this fails only if the session is ending
 }
 
-// EndPrefetch stops the prefetch of path, or else one of the same content under another path. It returns the path of
-// that prefetch while it is still ending, and "" once there is none.
+// EndPrefetch stops the download that has begun ahead of the announcement of path, or else one of the same content
+// under another path. It returns the path of that download while it is still ending, and "" once there is none.
 func (t *Table) EndPrefetch(path string, content merkle.Hash) string {
 	j := t.PrefetchAt(path)
 	if j == nil && !content.IsZero() {
@@ -107,7 +110,7 @@ func (t *Table) EndPrefetch(path string, content merkle.Hash) string {
 	return j.Path
 }
 
-// EndPrefetchFrom ends the prefetch of what a peer offers.
+// EndPrefetchFrom stops the download of the file that p has offered ahead of its announcement, if there is one.
 func (t *Table) EndPrefetchFrom(p *session.Peer) {
 	if j := t.prefetchFrom(p); j != nil {
 		t.stop(j)

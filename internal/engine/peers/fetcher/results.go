@@ -59,10 +59,11 @@ func (t *Table) Results() iter.Seq[Result] {
 
 // A download is a job that was started for a want.
 type download struct {
-	want       *Want
-	job        *transfer.Job
-	source     Source
-	unsupplied bool // see Plan
+	want   *Want
+	job    *transfer.Job
+	source Source
+	// unsupplied is true if the version was announced, but by no connected peer that has the content.
+	unsupplied bool
 }
 
 // finish updates the table and the want after a download has ended, and returns the result. If the want was removed
@@ -122,7 +123,8 @@ func (d download) outcome(err error) Outcome {
 	return Failed
 }
 
-// endDownload releases the row's download if w has it, so that another want can download the content.
+// endDownload records that w no longer downloads its content, so that another version with the same content may
+// download it.
 func (t *Table) endDownload(w *Want) {
 	if r := t.rows[w.entry.Content]; r.download == w {
 		r.download = nil

@@ -50,8 +50,8 @@ type Plan struct {
 	Source Source
 	Peers  []*session.Peer
 
-	// Own lists the local files that may have some of the blocks. The table sets Own.Twin and Own.Kept. For the source
-	// Blocks, the caller fills in the rest.
+	// Own lists the local files that may have some of the blocks. The table sets Own.Twin, a file with the whole
+	// content, and Own.Kept, a partial download. For the source Blocks, the caller fills in the rest.
 	Own      transfer.LocalSources
 	Demanded bool // a program waits for a part of the file
 
@@ -125,9 +125,9 @@ func (t *Table) Choose(w *Want, req Request, now time.Time) (Plan, error) {
 	return p, nil
 }
 
-// storedCopy returns the file in which package postponed has stored the content, and its blocks, or "". missed says
-// that the last try has failed. If that try was a copy of the stored file, the file is damaged, and storedCopy drops
-// it.
+// storedCopy returns the file in which the content was saved while its version waited for a program to close the path
+// (package postponed), and its blocks, or "". missed says that the last fetch has failed. If that fetch was a copy of
+// the saved file, the file is damaged, and storedCopy drops it.
 func (t *Table) storedCopy(w *Want, missed bool) (string, merkle.BlockList) {
 	file, blocks := t.c.Waiting.Content(w.path, w.entry.Content)
 	if file != "" && file == w.Local && missed {

@@ -38,21 +38,23 @@ type Host interface {
 	IsConnected(id merkle.NodeID) bool
 	// Compare compares the tree with that of a node again, if that is connected.
 	Compare(id merkle.NodeID)
-	// Reveal is called when the folder's rules are in effect. It withdraws the entries that they ignore.
+	// Reveal is called when the shared folder's ignore rules are in effect here, just before this node shows its files.
+	// It takes the entries that those rules ignore out of the tree.
 	Reveal()
 	// Found returns what the node has last found at a path. It is nil for a path that is missing, held or ignored.
 	Found(path string) *merkle.Attributes
 	// IsDisposable reports whether this node may be thrown away.
 	IsDisposable() bool
-	// Ask asks the connected members about files, and later calls done in the loop. It fails if source gives no answer.
+	// Ask asks the connected members whether the shared folder has had the given files, and has replaced or deleted
+	// them since. It later calls done in the loop, with an error if source gives no answer.
 	Ask(source merkle.NodeID, files []File, done func([]Verdict, error))
-	// SetAside takes outdated paths out of the tree. It holds the files in held for approval, and moves those in
-	// dropped to the history. A directory is removed when it is empty. In both lists, a directory comes after its
-	// contents.
+	// SetAside takes paths out of the tree that the shared folder has replaced or deleted since this node's copy was
+	// made. It holds the files in held for approval, and moves those in dropped to the history. A directory is removed
+	// when it is empty. In both lists, a directory comes after its contents.
 	SetAside(held, dropped []string)
 	// Adopt makes e the synced version of a path that has its content, unless that has an unpublished change.
 	Adopt(path string, e *merkle.Entry) bool
-	// Announce announces paths that were withheld. They are sorted.
+	// Announce announces paths that the join has kept from the peers so far. paths is in sorted order.
 	Announce(paths []string)
 }
 
@@ -84,17 +86,27 @@ type join struct {
 	inviter merkle.NodeID // zero: the node is not joining
 
 	comparing map[merkle.NodeID]*differences // the comparisons under way
-	first     *differences                   // the last complete comparison, until the paths are sorted
-	source    merkle.NodeID                  // the peer of that comparison
-	announced map[string]bool                // the rule files announced since the session with source began
-	answered  map[string]bool                // differing paths at which the folder has nothing that would replace ours
+	// first is the result of the last complete comparison with a member's tree. It is nil once the paths that both
+	// sides have are known.
+	first     *differences
+	source    merkle.NodeID   // the peer of that comparison
+	announced map[string]bool // the rule files announced since the session with source began
+	answered  map[string]bool // differing paths at which the folder has nothing that would replace ours
 
-	sorted    bool            // the contested paths are known; until then, any path may be
-	contested map[string]bool // the folder's version has yet to replace this node's
-	outdated  map[string]File // the contested paths that are replaced without a conflict copy
-	units     map[string]int  // the number of contested paths in each repository or database
-	withheld  map[string]bool // own paths that are announced once nothing contested delays them
-	reviewAt  int             // the number of contested paths at which withheld is looked at again
+	// sorted is true once it is known which paths both this node and the shared folder have. Until then, any path may
+	// be one of them.
+	sorted bool
+	// contested has the paths that both sides have, and at which the shared folder's version has yet to replace this
+	// node's.
+	contested map[string]bool
+	// outdated has this node's files that are old versions from the shared folder, and so are replaced without a
+	// conflict copy.
+	outdated map[string]File
+	units    map[string]int // the number of contested paths in each repository or database
+	// withheld has this node's paths that are not announced yet, because the shared folder's version may replace them
+	// or a path that they depend on.
+	withheld map[string]bool
+	reviewAt int // the number of contested paths at which withheld is looked at again
 }
 
 // differences are the result of a comparison.
@@ -102,7 +114,9 @@ type differences struct {
 	entries, subtrees []string // the paths at which the peer has other entries, and the directories that only it has
 	rules             []string // the rule files among entries
 	early             bool     // the comparison began before the disk was read
-	inquiry           *inquiry // the inquiry that follows the comparison, or nil
+	// inquiry is the question to the members, after the comparison, about which of this node's files are old versions.
+	// It is nil until they are asked.
+	inquiry *inquiry
 }
 
 // New returns the state of a node that is not joining. Call Load next.
@@ -262,7 +276,7 @@ func IsPackedRefs(path string) bool {
 func unitOf(path string) string { return appfiles.Named(path).Root }
 
 // Announced is called with each version that a peer announces. A deletion, or a version that descends from this node's,
-// displaces nothing, so it ends the contest of its path.
+// displaces nothing, so the join no longer waits for the shared folder's version of that path.
 func (s *State) Announced(path string, theirs *merkle.Entry) {
 	if s.Sorting() && isRuleFile(path) {
 		s.announced[path] = true
@@ -276,8 +290,8 @@ func (s *State) Announced(path string, theirs *merkle.Entry) {
 	}
 }
 
-// Entering is called when e becomes the synced version of a path. Unless e is this node's own, that ends the contest of
-// the path.
+// Entering is called when e becomes the synced version of a path. Unless e is this node's own, the join then no longer
+// waits for the shared folder's version of that path.
 func (s *State) Entering(path string, e *merkle.Entry) {
 	if len(s.contested) > 0 && !s.isOwn(e) {
 		s.settle(path)
@@ -322,8 +336,8 @@ func (s *State) own() (paths []string) {
 	return paths
 }
 
-// sort finds the contested paths. It adds all own paths to withheld, so that release announces those that are free: no
-// comparison has shown them to the peers.
+// sort finds the paths at which the shared folder's versions have to replace this node's. It also adds all of this
+// node's paths to withheld, so that release announces the unaffected ones: no comparison has shown them to the peers.
 func (s *State) sort() {
 	s.c.Host.Reveal()
 	s.setAsideOutdated(s.first.inquiry)
@@ -342,7 +356,8 @@ func (s *State) sort() {
 	s.first, s.answered, s.announced, s.sorted, s.reviewAt = nil, nil, nil, true, len(s.contested)
 }
 
-// release announces the withheld paths that no longer depend on a contested one.
+// release announces those of this node's unannounced paths that no longer depend on a path which the shared folder's
+// version has yet to replace.
 func (s *State) release() {
 	var free []string
 	for path := range s.withheld {
@@ -358,7 +373,8 @@ func (s *State) release() {
 	}
 }
 
-// waits reports whether a path may be contested, or depends on one that is.
+// waits reports whether path must stay unannounced, because the shared folder's version may yet replace the path
+// itself, a directory above it, or a file of the same repository or database.
 func (s *State) waits(path string) bool {
 	return !s.sorted || s.units[unitOf(path)] > 0 || isBelow(path, s.contested)
 }
@@ -375,7 +391,8 @@ func (s *State) Withholds(path string) bool {
 // Active reports whether a join is under way.
 func (s *State) Active() bool { return !s.inviter.IsZero() }
 
-// Sorting reports whether a join has yet to find out which paths are contested.
+// Sorting reports whether a join is under way, and has yet to find out which paths both this node and the shared folder
+// have.
 func (s *State) Sorting() bool { return s.Active() && !s.sorted }
 
 // Contested reports whether the folder has, or may have, a version of a path that displaces something of this node.
@@ -384,7 +401,8 @@ func (s *State) Contested(path string) bool { return s.Sorting() || s.contested[
 // Yields reports whether the synced version of a path is this node's, and gives way to the folder's.
 func (s *State) Yields(path string) bool { return s.Contested(path) && s.isOwn(s.c.Tree.Get(path)) }
 
-// OnlyHere reports whether a path is this node's, and is not known to be contested.
+// OnlyHere reports whether a path exists in this node's own version, and the shared folder is not known to have a
+// version that will replace it.
 func (s *State) OnlyHere(path string) bool {
 	e := s.c.Tree.Get(path)
 	return e.Live() && s.isOwn(e) && !s.contested[path]

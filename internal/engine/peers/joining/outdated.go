@@ -62,7 +62,8 @@ func (f File) Present(e *merkle.Entry) Verdict {
 
 func (v Verdict) isOutdated() bool { return v&Had != 0 && v&(Gone|Replaced) != 0 }
 
-// An inquiry is the question about the files that this node brings.
+// An inquiry asks which of the files that this joining node brings are old versions from the shared folder. verdicts
+// has the answer for each file.
 type inquiry struct {
 	paths    []string // in the order of their names
 	files    []File
@@ -80,8 +81,9 @@ func (s *State) newInquiry() *inquiry {
 	return q
 }
 
-// inquire asks the members once, and reports whether they have answered. If the answer is lost, the trees are compared
-// again, and that leads to a new inquiry.
+// inquire asks the members, once for each comparison, which of this node's files are old versions from the shared
+// folder, and reports whether they have answered. If the answer is lost, the trees are compared again, and that leads
+// to a new question.
 func (s *State) inquire() (answered bool) {
 	d := s.first
 	if d.inquiry != nil {
@@ -102,9 +104,9 @@ func (s *State) inquire() (answered bool) {
 	return false
 }
 
-// brought returns the file that this node has brought at a path. The folder's rule files are applied before the
-// inquiry, so an own rule file that they have displaced is a conflict copy by now. It is returned under its former
-// name.
+// brought returns the file that this joining node has brought at a path. The shared folder's ignore files are applied
+// before the members are asked about the files, so an own ignore file that they have displaced is a conflict copy by
+// now. It is returned under its former name.
 func (s *State) brought(path string) (f File, ok bool) {
 	e := s.c.Tree.Get(path)
 	attrs := s.c.Host.Found(path)
@@ -117,8 +119,9 @@ func (s *State) brought(path string) (f File, ok bool) {
 	return FileOf(path, attrs), true
 }
 
-// setAsideOutdated applies the rules at the top of this file to the verdicts in q. A directory is outdated only if
-// everything in it is.
+// setAsideOutdated acts on the answers in q. Each file that the shared folder has replaced or deleted since is marked
+// to be replaced without a conflict copy, held for approval, or moved to the history, by the rules at the top of this
+// file. A directory is outdated only if everything in it is.
 func (s *State) setAsideOutdated(q *inquiry) {
 	needed := q.unitsWithNewWork()
 	outdated, kept := make(map[string]bool), make(map[string]bool) // the directories with such paths below them

@@ -15,7 +15,7 @@ import (
 // entries, and a version that would displace one of them waits. The entries that the rules ignore are then withdrawn,
 // as if they had been ignored from the start. joining.go describes the whole.
 
-// isRuleFile reports whether a path may hold rules. A conflict copy of a rule file does.
+// isRuleFile reports whether a path may contain ignore rules. A conflict copy of an ignore file does.
 func isRuleFile(path string) bool {
 	_, name := merkle.SplitPath(path)
 	return strings.HasPrefix(name, ignore.Name) || strings.HasPrefix(name, ignore.GitName)
@@ -37,7 +37,7 @@ func (s *State) awaitsRules() bool {
 
 func (s *State) awaits(ruleFile string) bool {
 	e := s.c.Tree.Get(ruleFile)
-	if s.answered[ruleFile] || e.IsDir() { // a directory is moved out of the way only when the paths are sorted
+	if s.answered[ruleFile] || e.IsDir() { // a directory gives way only after the rules are applied
 		return false
 	}
 	isApplied := e != nil && !s.isOwn(e)

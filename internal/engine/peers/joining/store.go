@@ -16,13 +16,14 @@ import (
 // A Past returns the versions of a path that the folder has now, and those that have ended. None is a tombstone.
 type Past func(path string) (present, ended []*merkle.Entry)
 
-// A StoreInquiry is the question to a store about the files that this node brings.
+// A StoreInquiry asks a store which of the files that this joining node brings are old versions from the shared folder.
 type StoreInquiry struct {
 	*inquiry
 	versions map[string]*merkle.Entry // by path: what the file was in the folder, if a present version has seen that
 }
 
-// AskStore returns the question, or nil if the files are sorted. The disk must have been read.
+// AskStore returns the list of this node's files, to be checked against a store's past versions. It returns nil if no
+// join is under way, or the join has already judged its files. The disk must have been read.
 func (s *State) AskStore() *StoreInquiry {
 	if !s.Sorting() {
 		return nil
@@ -30,7 +31,8 @@ func (s *State) AskStore() *StoreInquiry {
 	return &StoreInquiry{s.newInquiry(), make(map[string]*merkle.Entry)}
 }
 
-// Answer finds the verdicts. It may run on any goroutine.
+// Answer looks up each file in past, and records whether the shared folder has had it, and has replaced or deleted it
+// since. It may run on any goroutine.
 func (q *StoreInquiry) Answer(past Past) {
 	q.verdicts = make([]Verdict, len(q.files))
 	for i, f := range q.files {
@@ -58,9 +60,11 @@ func (q *StoreInquiry) Answer(past Past) {
 	}
 }
 
-// Answered acts on the answer of a store. That ends the join, unless the node has to give way to an inviter.
+// Answered acts on what a store knows of this node's files: each outdated file gets the version that it once had in the
+// shared folder, or is set aside. That ends the join, unless this node's files have yet to give way to those of an
+// inviting machine.
 func (s *State) Answered(q *StoreInquiry, store merkle.NodeID) {
-	if !s.Sorting() { // a member has been faster
+	if !s.Sorting() { // a member's answer has come first
 		return
 	}
 	s.setAsideOutdated(q.inquiry)

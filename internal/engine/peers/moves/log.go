@@ -11,7 +11,7 @@ import (
 // This file uses this node's own notes as a log of the renames that a member may not have seen yet. It also writes the
 // plain notes, which record a rename that no node is to repeat.
 
-// AddPlain writes a note that no node follows: see reconcile.PlainNote.
+// AddPlain writes a note that only records a rename, and that no node repeats: see reconcile.PlainNote.
 func (k *Manager) AddPlain(kind reconcile.NoteKind, from, to string, by reconcile.Author) {
 	if n := reconcile.PlainNote(kind, from, to, by); n != nil && folder.Allowed(from) == nil && folder.Allowed(to) == nil {
 		k.Add(n)
@@ -19,7 +19,7 @@ func (k *Manager) AddPlain(kind reconcile.NoteKind, from, to string, by reconcil
 	}
 }
 
-// Record writes a plain note under a new stamp, without a lock.
+// Record writes a note that only records a rename, and that no node repeats. It uses a new stamp, and takes no lock.
 func (k *Manager) Record(kind reconcile.NoteKind, from, to string) error {
 	stamp, err := k.Catalog.Stamps.Next()
 	if err == nil {
@@ -41,7 +41,8 @@ func (k *Manager) InParts(from, to string) {
 	}
 }
 
-// KeepBoth resolves a split on all nodes, by recording that the user keeps both names.
+// KeepBoth records that the user keeps both the old and the new name of s, a rename that has left files under both.
+// That settles the matter on all nodes.
 func (k *Manager) KeepBoth(s reconcile.Split) error {
 	if err := k.Record(reconcile.KeptBoth, s.Old, s.New); err != nil {
 		return err
@@ -57,7 +58,8 @@ func (k *Manager) KeepBoth(s reconcile.Split) error {
 // Own returns the notes of this node's renames, withdrawn or not, the oldest first.
 func (k *Manager) Own() []*reconcile.MoveNote { return k.ownUnseen(nil) }
 
-// ownUnseen returns the result of Own without the notes that the vector seen covers.
+// ownUnseen returns the notes of this node's renames that the vector seen does not cover, withdrawn or not, the oldest
+// first.
 func (k *Manager) ownUnseen(seen merkle.Vector) []*reconcile.MoveNote {
 	return slices.DeleteFunc(k.Notes.Unseen(&k.Catalog.Tree, seen), func(n *reconcile.MoveNote) bool {
 		return n.By.Node != k.Self || n.Kind == reconcile.KeptBoth || n.Kind == reconcile.Over

@@ -20,15 +20,18 @@ import (
 // A Move is a peer's move, known from its note or only from its message.
 type Move struct {
 	*reconcile.MoveNote
-	Noted     bool           // the move has a note, which may still be on its way
-	Horizon   *merkle.Vector // the horizon of the node that made the move, if the message has it
-	Succeeded bool           // another entry has taken over the old name: see successor.go
+	Noted   bool           // the move has a note, which may still be on its way
+	Horizon *merkle.Vector // the horizon of the node that made the move, if the message has it
+	// Succeeded is true if another entry has taken over the old name, as in "mv site old; mv new site": see
+	// successor.go.
+	Succeeded bool
 }
 
-// IsMessage reports whether only the message of the move has arrived.
+// IsMessage reports whether this node knows the move only from the Move message, which a peer sends ahead of the move's
+// note.
 func (m Move) IsMessage() bool { return m.Entry == nil }
 
-// noteTime is how long a message waits for its note to be announced.
+// noteTime is how long a Move message waits for the announcement of the same move's note, which follows it.
 const noteTime = 500 * time.Millisecond
 
 // A message is a Move message that has arrived since the last call of ApplyQueued.
@@ -85,17 +88,19 @@ func (k *Manager) HandleMove(p *session.Peer, seq uint64, m Move) {
 	k.untried = append(k.untried, message{q, p})
 }
 
-// TriedMessages reports whether ApplyQueued has run since the last message came.
+// TriedMessages reports whether ApplyQueued has run since the last Move message came from a peer.
 func (k *Manager) TriedMessages() bool { return len(k.untried) == 0 }
 
-// fitsMessage reports whether a message may be tried: this is its first turn, and the subtrees at both names are as the
-// sender had them. A message has too little information to derive the versions of any other subtree.
+// fitsMessage reports whether a move may be repeated from its Move message alone: the message has arrived in this turn,
+// and the subtrees at both names are as the sender had them. A message has too little information to derive the
+// versions of any other subtree.
 func (k *Manager) fitsMessage(q *queued) bool {
 	tree := &k.Catalog.Tree
 	return q.retry.IsZero() && tree.State(q.From) == q.State && tree.State(q.To) == q.TargetState
 }
 
-// tryMessage follows a move of which only the message has arrived. It returns forNote if that is not possible.
+// tryMessage repeats a peer's rename of which only the Move message has arrived, and not the note. It returns forNote
+// if that is not possible.
 func (k *Manager) tryMessage(q *queued, prepared func() bool) obstacle {
 	if q.Succeeded || !k.fitsMessage(q) || k.Host.Delays(q.Move) {
 		return forNote
@@ -115,8 +120,8 @@ func (k *Manager) tryMessage(q *queued, prepared func() bool) obstacle {
 	return noObstacle
 }
 
-// unnotedMoves are the moves that were followed by their messages, and whose notes have not arrived yet. Until they do,
-// nothing in the tree shows where the old names have gone.
+// unnotedMoves are the peers' renames that this node has repeated from their Move messages alone, and whose notes have
+// not arrived yet. Until they do, nothing in the tree shows where the old names have gone.
 type unnotedMoves struct {
 	reconcile.MoveNotes
 	until time.Time // when this node stops waiting for the notes
@@ -140,8 +145,9 @@ func (k *Manager) WillMove(p *session.Peer, path string, e *merkle.Entry) bool {
 	return k.Sessions.WillMove(p, path, e)
 }
 
-// endMessages runs at the end of ApplyQueued. A message that was not followed keeps waiting if its note is still
-// expected, and is finished otherwise.
+// endMessages deals with the Move messages whose renames could not be repeated, at the end of ApplyQueued. A message
+// stays queued while the move's note is still expected. Otherwise it is dropped, and its senders are asked for the
+// single entries.
 func (k *Manager) endMessages(now time.Time) {
 	for _, m := range k.untried {
 		if !m.complete {

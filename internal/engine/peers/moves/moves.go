@@ -54,15 +54,16 @@ type Host interface {
 	// without applying them. It returns a path whose content has not arrived, or "". Versions that were announced after
 	// the time by do not count.
 	FetchSuccessor(n *reconcile.MoveNote, by time.Time) (missing string)
-	// Postponed is called if a peer's message was not followed at once. The moved files may then arrive after later
-	// changes of that peer.
+	// Postponed is called if the rename in a peer's Move message was not repeated completely at once. The moved files
+	// may then arrive after later changes of that peer.
 	Postponed(n *reconcile.MoveNote, from *session.Peer)
 	// MakeParent queues the version of a directory that the target of a move needs, as if from had announced it.
 	MakeParent(dir reconcile.NewPath, from *session.Peer)
 	// Prepare makes the intents of some renames durable, with one flush.
 	Prepare(notes []*reconcile.MoveNote) error
-	// Rename carries out a plan, and returns the carried changes at their old names. prepared is true if Prepare has
-	// made its intent durable. The error safefs.ErrInUse makes the note wait.
+	// Rename repeats a peer's rename as plan says. It returns the changes that the rename has taken along, because its
+	// author had not seen them, at their old names. prepared is true if Prepare has made its intent durable. The error
+	// safefs.ErrInUse makes the note wait.
 	Rename(m Move, plan reconcile.MovePlan, prepared bool, from *session.Peer) ([]reconcile.NewPath, error)
 	// Publish audits and announces the versions at the given paths. The versions at the paths in stamped first get a
 	// new stamp.
@@ -99,7 +100,9 @@ type Manager struct {
 	complete completeMoves
 	refilled map[string]bool     // the paths of the notes below whose old names the user has written in this turn
 	carrying *reconcile.MoveNote // the move whose versions are entering the tree now, or nil
-	carried  []reconcile.NewPath // this node's carried changes at their old names, until retireCarried
+	// carried has this node's changes that a peer's rename has taken along, at their old names, until retireCarried
+	// publishes their deletion there.
+	carried []reconcile.NewPath
 
 	unseen unseenRenames
 }
@@ -163,9 +166,9 @@ func (k *Manager) Carry(n *reconcile.MoveNote, enter func(*reconcile.SubtreeMove
 	k.carrying = nil
 }
 
-// publishCarried publishes under their new names the changes that the move n has carried. changes has them at their old
-// names. This node's own changes get a new stamp, unless a peer has already carried them: see reconcile.SubtreeMover.
-// byPeers covers the changes that a peer has carried.
+// publishCarried publishes under their new names the changes that the rename n has taken along, because its author had
+// not seen them. changes has them at their old names. This node's own changes get a new stamp, unless a peer has
+// already moved them: see reconcile.SubtreeMover. byPeers covers the changes that a peer has moved.
 func (k *Manager) publishCarried(n *reconcile.MoveNote, byPeers merkle.Vector, changes []reconcile.NewPath) {
 	var plain, stamped []string
 	for _, old := range changes {
@@ -183,23 +186,24 @@ func (k *Manager) publishCarried(n *reconcile.MoveNote, byPeers merkle.Vector, c
 	k.Host.Publish(plain, stamped)
 }
 
-// hasLaterStamp reports whether the entry at path, the new name of this node's carried version v, has a later stamp of
-// this node than v. That happens after a rename back, where v meets this node's later tombstone. A peer then only seems
-// to have carried v.
+// hasLaterStamp reports whether the entry at path has a later stamp of this node than v, a version of this node that a
+// peer's rename has taken along to path. That happens after a rename back, where v meets this node's later tombstone.
+// It then only seems that a peer has moved v already.
 func (k *Manager) hasLaterStamp(path string, v merkle.Version) bool {
 	return k.Catalog.Tree.Get(path).Version.Vector.Of(k.Self) > v.Stamp
 }
 
 // Recovered finishes a move that an earlier run made on disk, but did not record before it ended. changes are the
-// carried changes, as Host.Rename returns them.
+// changes that the move has taken along, at their old names, as Host.Rename returns them.
 func (k *Manager) Recovered(n *reconcile.MoveNote, changes []reconcile.NewPath) {
 	k.publishCarried(n, nil, changes)
 	k.retireCarried()
 }
 
-// retireCarried publishes tombstones for this node's carried changes at their old names, so that they disappear there
-// on all nodes: see reconcile.SubtreeMover. It does so as early as it can, because a restart forgets the list. A change
-// waits only while a queued note concerns its old name, since that note may move it back there.
+// retireCarried publishes tombstones at the old names of this node's changes that a peer's rename has taken along, so
+// that they disappear there on all nodes: see reconcile.SubtreeMover. It does so as early as it can, because a restart
+// forgets the list. A change waits only while a queued note concerns its old name, since that note may move it back
+// there.
 func (k *Manager) retireCarried() {
 	var due, later []reconcile.NewPath
 	for _, old := range k.carried {

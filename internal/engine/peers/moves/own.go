@@ -57,7 +57,8 @@ func afterReuse(n *reconcile.MoveNote, t *merkle.Tree, e *merkle.Entry) *reconci
 	return &reused
 }
 
-// isReused reports whether afterReuse has given n a new version. n must not be withdrawn.
+// isReused reports whether the old name of the move n was used again afterwards, which has given the note a new
+// version. n must not be withdrawn.
 func isReused(n *reconcile.MoveNote) bool { return n.Entry.Version.Stamp != n.By.Stamp }
 
 // isCopiedBack reports whether the old name of a moved directory has the same files as the new name, as after "mv a

@@ -21,13 +21,13 @@ const (
 	// maxWait is how long a note waits for other work at its names. The timeout breaks a deadlock, because that work
 	// may in turn wait for the note.
 	maxWait = 10 * time.Second
-	// saveTime is how long a note waits before it carries a local edit. Some editors save by renaming the file to a
-	// backup name and writing a new one. That withdraws the note within this time, and the edit must not end up in the
-	// backup.
+	// saveTime is how long a peer's rename waits before it takes a local edit along to the new name. Some editors save
+	// by renaming the file to a backup name and writing a new one. That withdraws the rename's note within this time,
+	// and the edit must not end up in the backup.
 	saveTime = 500 * time.Millisecond
-	// giveWayTime is how long a node waits for the author of a losing move to give way, before it gives way itself.
-	// Following the author's move costs no message. If many nodes each made their own, all their versions would have to
-	// be joined.
+	// giveWayTime applies when two nodes have moved the same source to different names. It is how long a node waits for
+	// the author of the losing move to rename its target to the winning name, before it does that itself. Repeating the
+	// author's rename costs no message. If many nodes each made their own, all their versions would have to be joined.
 	giveWayTime = saveTime + 300*time.Millisecond
 )
 
@@ -36,7 +36,9 @@ type queued struct {
 	Move
 	senders []sender
 
-	carried merkle.Vector // covers the changes that a peer has already carried to the new name
+	// carried covers the changes that the move's author had not seen, and that a peer has already taken along to the
+	// new name.
+	carried merkle.Vector
 
 	arrived, tried time.Time // tried is the time of the first try, from which maxWait counts
 	retry          time.Time
@@ -111,8 +113,9 @@ func (k *Manager) Announced(p *session.Peer, a *syncproto.Announcement, n *recon
 	return nil
 }
 
-// mayNeedFollowing reports whether n is the note of a whole move that is in effect, and that this node has not made
-// yet. This node has made it if, for example, it has followed the Move message.
+// mayNeedFollowing reports whether this node may still have to repeat the rename n: it is the move of a whole entry, is
+// neither withdrawn nor expired, and was not made here yet. It was made here if, for example, its Move message came
+// first.
 func (k *Manager) mayNeedFollowing(n *reconcile.MoveNote) bool {
 	tree := &k.Catalog.Tree
 	return n.Kind == reconcile.Whole && !n.Withdrawn() && tree.Get(n.Path) == nil && !k.Catalog.Expired(n.Entry) && !n.SeenBy(tree.Get(n.From))
@@ -230,14 +233,14 @@ func (k *Manager) prepare(due []*reconcile.MoveNote, durable map[string]bool, no
 	return durable[due[0].Path]
 }
 
-// isLikelyReady reports whether a note will probably be followed in this turn.
+// isLikelyReady reports whether the queued rename will probably be repeated here in this turn.
 func (k *Manager) isLikelyReady(q *queued, now time.Time) bool {
 	ready := !now.Before(q.retry) && q.waitsFor != forProgram && !q.Succeeded
 	return ready && k.Catalog.Tree.Get(q.From).Live() && (!q.IsMessage() || k.fitsMessage(q))
 }
 
-// try advances one queued move. It returns what the move waits for, or noObstacle if it is decided, whether or not it
-// was followed.
+// try advances one queued move of a peer. It returns what the move waits for, or noObstacle if it is decided, whether
+// or not the rename was repeated here.
 func (k *Manager) try(q *queued, prepared func() bool, now time.Time) obstacle {
 	if q.IsMessage() {
 		return k.tryMessage(q, prepared)
@@ -304,13 +307,14 @@ func (k *Manager) try(q *queued, prepared func() bool, now time.Time) obstacle {
 	return noObstacle
 }
 
-// isMovedAgain reports whether a later queued note moves the target of q again. Giving way only to that note saves a
-// rename.
+// isMovedAgain reports whether a later queued note moves the target of q again. If q wins against a competing move,
+// this node then saves a rename by going straight to that later name.
 func (k *Manager) isMovedAgain(q *queued) bool {
 	return slices.ContainsFunc(k.Due.From(q.To), func(n *reconcile.MoveNote) bool { return !n.Exact && reconcile.CompareNotes(q.MoveNote, n) < 0 })
 }
 
-// hasPeerGivenWay reports whether another queued note makes the very rename that plan, a plan to give way, would make.
+// hasPeerGivenWay reports whether another queued note makes the very rename that plan would make, from the target of a
+// losing move to that of q, which has won. A peer has then resolved the two moves already.
 func (k *Manager) hasPeerGivenWay(q *queued, plan reconcile.MovePlan) bool {
 	return slices.ContainsFunc(k.Due.From(plan.From), func(n *reconcile.MoveNote) bool {
 		return n.Path != q.Path && n.To == q.To && n.Entry != nil && reconcile.Follow(n, k.follower()).Verdict == reconcile.Rename
@@ -324,8 +328,8 @@ func (m Move) from(source string) Move {
 	return m
 }
 
-// follow has the replica make the rename of a plan. For a note, it then puts the note into the tree, and publishes the
-// carried changes.
+// follow has the replica make the rename of a plan. If the move's note has arrived, it then puts the note into the
+// tree, and publishes the changes that the rename has taken along.
 func (k *Manager) follow(q *queued, plan reconcile.MovePlan, prepared bool) error {
 	changes, err := k.Host.Rename(q.Move, plan, prepared, q.senders[0].peer)
 	if err != nil {
@@ -340,9 +344,9 @@ func (k *Manager) follow(q *queued, plan reconcile.MovePlan, prepared bool) erro
 	return nil
 }
 
-// mayBeMidSave reports whether the move should wait for saveTime, because it would carry local work that must stay if
-// the note is withdrawn a moment later. That is rare for a directory, which therefore waits only if a message shows
-// that the move has just been made.
+// mayBeMidSave reports whether a peer's rename should wait for saveTime, because it may be the first half of an
+// editor's save, and would take local work along to the backup name. That is rare for a directory, which therefore
+// waits only if a Move message shows that the rename has just been made.
 func (k *Manager) mayBeMidSave(q *queued, plan reconcile.MovePlan) bool {
 	if !plan.Changed && plan.Verdict != reconcile.GiveWay {
 		return false
@@ -350,7 +354,7 @@ func (k *Manager) mayBeMidSave(q *queued, plan reconcile.MovePlan) bool {
 	return !k.Catalog.Tree.Get(plan.From).IsDir() || slices.ContainsFunc(q.senders, func(s sender) bool { return s.ofMessage })
 }
 
-// inParts logs why a move is not followed, so that its names are merged entry by entry.
+// inParts logs why a peer's rename is not repeated here. Its two names are then merged entry by entry.
 func (k *Manager) inParts(q *queued, cause string) {
 	if cause != "" {
 		k.Log.Debug("a move is applied in parts", "from", q.From, "to", q.To, "cause", cause)

@@ -23,11 +23,12 @@ import (
 // sender deletes the renamed directory, which withdraws the note, the move still waits for the successor, but is then
 // not followed.
 
-// successorPoll is how often a waiting move checks its successor. It has to poll, because the successor may become
-// complete later in the same turn, and nothing would then wake the loop.
+// successorPoll is how often a waiting move checks whether the directory that takes over its old name has arrived. It
+// has to poll, because that directory may become complete later in the same turn, and nothing would then wake the loop.
 const successorPoll = 50 * time.Millisecond
 
-// A successorWait is the state of a move that waits for its successor.
+// A successorWait is the state of a peer's move that waits for its successor: the directory that takes over the old
+// name, as in "mv site old; mv new site".
 type successorWait struct {
 	asked, passed bool
 	barrier       *barriers.Barrier
@@ -38,7 +39,8 @@ type successorWait struct {
 	missing    string
 }
 
-// awaitsSuccessor takes the next step of waiting for the successor of q, and reports whether the move must still wait.
+// awaitsSuccessor takes the next step of fetching the directory that takes over the old name of q, and reports whether
+// the move must still wait for it.
 func (k *Manager) awaitsSuccessor(q *queued) bool {
 	s, sender := &q.successor, q.senders[0].peer
 	if !q.Succeeded || q.Withdrawn() || !k.Catalog.Tree.Get(q.From).IsDir() {
@@ -75,7 +77,8 @@ func (k *Manager) askForEntries(q *queued) {
 	}
 }
 
-// SuccessorWait returns the wait of a move for its successor, if path is at or below one of its names.
+// SuccessorWait returns the wait of a peer's move for the directory that takes over its old name, if path is at or
+// below one of the move's two names.
 func (k *Manager) SuccessorWait(path string) (none reconcile.Wait) {
 	for _, n := range k.Due.Sorted() {
 		if q := k.queue[n.Path]; q.waitsFor == forSuccessor && folder.Below(n.From, n.To)(path) {

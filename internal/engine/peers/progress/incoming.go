@@ -27,7 +27,7 @@ func (in *Incoming) Announce(c Count) {
 	in.announced = in.announced.Plus(c)
 }
 
-// Withdraw undoes Announce.
+// Withdraw takes files that Announce has counted out of the total again.
 func (in *Incoming) Withdraw(c Count) { in.announced = in.announced.Plus(Count{-c.Files, -c.Bytes}) }
 
 // Finish counts announced files that have been applied or dropped.
@@ -80,8 +80,8 @@ func (p *Partial) AddBundle(dir string, b merkle.Bundle) {
 	}
 }
 
-// Offered counts a file whose download began at since, from an offer that preceded its announcement. If it is still not
-// announced, it is added to the total.
+// Offered counts a file whose download began at since, while its sender was still hashing it and could not announce it.
+// If it is still not announced, it is added to the total.
 func (p *Partial) Offered(e *merkle.Entry, since time.Time, announced bool) {
 	if !announced {
 		p.offered = p.offered.Plus(Of(e))

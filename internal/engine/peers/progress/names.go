@@ -25,7 +25,7 @@ func byInterest(a, b control.Transfer) int {
 	return strings.Compare(a.Path, b.Path)
 }
 
-// Add names a file, unless its path is named already, or enough others come first.
+// Add inserts a file into the list, unless its path is listed already, or maxNames others come before it.
 func (n *Names) Add(t control.Transfer) {
 	i, _ := slices.BinarySearchFunc(*n, t, byInterest)
 	if i < maxNames && !slices.ContainsFunc(*n, func(named control.Transfer) bool { return named.Path == t.Path }) {
@@ -33,7 +33,8 @@ func (n *Names) Add(t control.Transfer) {
 	}
 }
 
-// AddSent adds what has been on its way to peers for a while. Its arguments are those of Sending.
+// AddSent lists the files that have been on their way to peers for a while. peers has the progress for each peer, and
+// large the large files that peers are fetching.
 func (n *Names) AddSent(peers []*Outgoing, large []transfer.SentFile, now time.Time) {
 	for _, f := range large {
 		if now.Sub(f.Since) >= longTime || f.Size >= LongBytes {

@@ -46,7 +46,7 @@ func (o *Outgoing) Announce(path string, c Count) {
 	o.awaited[path] = c
 }
 
-// Awaits reports whether a path is counted already.
+// Awaits reports whether the files of a path were announced to the peer, and are not acknowledged yet.
 func (o *Outgoing) Awaits(path string) bool { return o.awaited[path].Files > 0 }
 
 // Finish counts a path that the peer has acknowledged.

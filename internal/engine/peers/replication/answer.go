@@ -20,14 +20,15 @@ const (
 	promiseDelay = 10 * time.Second // how long a node makes no promise after it has lacked a file
 )
 
-// responderState is the part of a Tracker that answers writers.
+// responderState is the state with which a Tracker answers the peers that wait until this node stores their changes.
 type responderState struct {
 	delayed   []*delayedQuery
 	promised  []*session.Peer
 	lastLacks time.Time // when a file was last found lacking
 }
 
-// A delayedQuery waits for the version that it is about.
+// A delayedQuery is a peer's question whether this node stores a version. The answer waits until that version has
+// arrived.
 type delayedQuery struct {
 	syncproto.CopyQuery
 	from     *session.Peer
@@ -35,7 +36,8 @@ type delayedQuery struct {
 	fetching bool
 }
 
-// delay queues a query that has Await set. If too many are queued, it answers at once.
+// delay queues a peer's query whose answer has to wait until the version q.Await has arrived. If too many are queued,
+// it answers at once.
 func (t *Tracker) delay(p *session.Peer, q *syncproto.CopyQuery) {
 	if len(t.delayed) >= maxAwaited*len(t.peers) {
 		t.sessions.Send(p, t.examine(q))
@@ -44,8 +46,9 @@ func (t *Tracker) delay(p *session.Peer, q *syncproto.CopyQuery) {
 	t.delayed = append(t.delayed, &delayedQuery{CopyQuery: *q, from: p, until: time.Now().Add(awaitTime)})
 }
 
-// SendDueAnswers sends the answers that are due. Each turn must call it before the acknowledgements are sent, or a peer
-// could get an acknowledgement under a promise that no longer holds.
+// SendDueAnswers answers the peers' delayed queries about what this node stores, as far as they are due. If this node
+// has promised to store all that it acknowledges and no longer can, it withdraws that promise. So each turn must call
+// it before the acknowledgements are sent.
 func (t *Tracker) SendDueAnswers(now time.Time) {
 	if len(t.promised) > 0 && !t.mayPromise() {
 		t.withdrawPromise()
@@ -102,8 +105,8 @@ func (t *Tracker) promise(p *session.Peer, now time.Time) bool {
 	return true
 }
 
-// Applied withdraws the promise if this node does not store the version of a path. Call it before that version is
-// acknowledged.
+// Applied is called after a peer's version of path is applied, and before it is acknowledged. If this node does not
+// store that version, it withdraws its promise to the peers that it stores all that it acknowledges.
 func (t *Tracker) Applied(path string) {
 	if len(t.promised) > 0 && t.Lack(path, t.tree.Get(path)) != syncproto.LackNone {
 		t.withdrawPromise()

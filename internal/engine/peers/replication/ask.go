@@ -21,9 +21,12 @@ type Verdict struct {
 	Has   string // Yes, No or Unknown
 	Cause string
 
-	premature bool // the peer has answered an early inquiry before it knew the version
-	held      bool // it cannot apply the version until its user acts: see Host.CannotApply
-	declined  bool // it ignores the path, has not selected it, or cannot store such a name or link
+	// premature is true if the peer was asked about a version that it had not acknowledged, and has answered before it
+	// had that version.
+	premature bool
+	// held is true if the peer cannot apply the version until its user acts: see Host.CannotApply.
+	held     bool
+	declined bool // it ignores the path, has not selected it, or cannot store such a name or link
 }
 
 // The values of Verdict.Has, as in control.PeerHas.
@@ -56,24 +59,26 @@ func (t *Tracker) Check(ctx context.Context, peers []*session.Peer, path string)
 	return verdicts
 }
 
-// CheckSelf is Check for this node.
+// CheckSelf reports whether this node stores what is synced at and below a path. The loop must not call it.
 func (t *Tracker) CheckSelf(ctx context.Context, path string) Verdict {
 	return t.judge(ctx, inquiry{path: path})
 }
 
-// An inquiry is about one node and one path.
+// An inquiry is the question to one node whether it stores what is synced at and below one path.
 type inquiry struct {
 	peer   *session.Peer // nil: this node
 	path   string
 	urgent bool // the inquiry times out if the peer is silent
 
-	// For a writer: see syncproto.CopyQuery.
+	// await is the version that the peer waits for before it answers, or nil. With fetch, a lazy peer downloads the
+	// file first.
 	await *merkle.Vector
 	fetch bool
 	early bool // the peer has not acknowledged that version yet
 }
 
-// judge asks the node of an inquiry for as many pages as it takes, and returns the verdict. The loop must not call it.
+// judge asks the node that in names whether it stores all at and below in.path. A large subtree takes several queries.
+// The loop must not call it.
 func (t *Tracker) judge(ctx context.Context, in inquiry) Verdict {
 	if in.peer != nil && in.peer.IsStore {
 		return Verdict{Has: Unknown, Cause: errStore.Error()}
@@ -121,7 +126,8 @@ func (t *Tracker) counts(top, path string, e *merkle.Entry) bool {
 	return e.Live() && (path == top || !isExcluded(t.Lack(path, e)))
 }
 
-// page gets the answer to one query of an inquiry.
+// page sends the node that in names one query about what it stores, and returns the answer, which covers a limited
+// number of paths.
 func (t *Tracker) page(ctx context.Context, in inquiry, q syncproto.CopyQuery) (*syncproto.CopyAnswer, error) {
 	if in.peer == nil {
 		return loop.Call(ctx, t.loop, func() (*syncproto.CopyAnswer, error) { return t.examine(&q), nil })
@@ -134,8 +140,8 @@ func (t *Tracker) page(ctx context.Context, in inquiry, q syncproto.CopyQuery) (
 	return a, err
 }
 
-// runExchange runs one exchange with the peer of an inquiry. In an urgent inquiry it limits the time, and leaves out a
-// peer that has just been silent: the web page asks about many paths in a row.
+// runExchange calls exchange, which sends in.peer one query and waits for the answer. If in.urgent is set, it limits
+// the time, and fails at once for a peer that has just been silent: the web page asks about many paths in a row.
 func (t *Tracker) runExchange(ctx context.Context, in inquiry, exchange func(context.Context) error) error {
 	if !in.urgent {
 		return exchange(ctx)

@@ -14,18 +14,22 @@ import (
 	"resonate/syncproto"
 )
 
-// This file has the one rule for removing a copy from this disk: one of the Keepers must Prove that it stores the file.
+// This file has the one rule for removing a copy from this disk: a peer that keeps its files must prove that it stores
+// the file (Prove). A peer counts as such a keeper unless it is a lazy node, which may evict its downloads at any time,
+// or a witness, which has no files.
 //
-// Two nodes must never both remove a file because each has confirmed its copy to the other. A lazy node cannot do that,
-// because it is no keeper. Any other node removes only what it has unselected. It asks after saving that choice, and
-// from then on denies its own copy (lackForPeers).
+// Two nodes must never both remove a file because each has confirmed its copy to the other. That cannot happen with a
+// lazy node, because its copy never counts as a proof. Any other node removes only what it has unselected. It asks
+// after saving that choice, and from then on denies its own copy (lackForPeers).
 
-// isKeeper reports whether a peer keeps the files that it stores.
+// isKeeper reports whether a peer counts as a lasting copy of the files that it stores. It does unless the peer is a
+// lazy node, which may evict its downloads at any time, or a witness, which has no files.
 func (t *Tracker) isKeeper(p *session.Peer) bool {
 	return !t.sessions.LazyMembers()[p.ID] && !t.sessions.IsWitness(p.ID)
 }
 
-// Keepers returns the connected peers whose proof allows this node to remove a file, in the order of their IDs.
+// Keepers returns the connected peers that are neither lazy nodes nor witnesses, in the order of their IDs. This node
+// may remove its copy of a file only if one of them has proved that it stores the file.
 func (t *Tracker) Keepers() (list []*session.Peer) {
 	for _, id := range merkle.SortedNodes(t.peers) {
 		if p := t.peers[id]; t.isKeeper(p) {
@@ -35,7 +39,8 @@ func (t *Tracker) Keepers() (list []*session.Peer) {
 	return list
 }
 
-// Mirrored reports whether a keeper has the same tree as this node, and has reported no file that it leaves out.
+// Mirrored reports whether a peer that is neither lazy nor a witness has the same tree as this node, and has reported
+// no file that it leaves out and no held change.
 func (t *Tracker) Mirrored() bool {
 	return slices.ContainsFunc(t.Keepers(), func(p *session.Peer) bool {
 		return p.Root == t.tree.Root().State && !t.LeavesOut(p) && t.shortfalls.received[p].Held == 0
@@ -77,8 +82,8 @@ const (
 
 var errScanning = errors.New("it is still scanning its folder")
 
-// Prove asks a keeper whether it stores files, and compares some bytes of each with those in root. That finds a file
-// which the peer has lost without noticing. The loop must not call it.
+// Prove asks the peer p, one of Keepers, whether it stores files, and compares some bytes of each with those in root.
+// That finds a file which the peer has lost without noticing. The loop must not call it.
 func (t *Tracker) Prove(ctx context.Context, p *session.Peer, root *safefs.Root, files []File) ([]Answer, error) {
 	var all []Answer
 	for _, some := range perQuery(files) {
@@ -108,7 +113,7 @@ func perQuery(files []File) (groups [][]File) {
 	return groups
 }
 
-// confirm asks a peer about files that fit one query.
+// confirm asks a peer whether it has the versions of files in its tree and on its disk. The paths must fit one message.
 func (t *Tracker) confirm(ctx context.Context, p *session.Peer, files []File) ([]Answer, error) {
 	if p.IsStore {
 		return nil, errStore

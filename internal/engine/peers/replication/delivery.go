@@ -23,7 +23,7 @@ const (
 	longestDeliveryDelay  = 10 * time.Minute
 )
 
-// delivery is the state of the searches for undelivered files.
+// delivery is the state of the background searches for this node's changes that no other machine stores.
 type delivery struct {
 	asked    map[*session.Peer]peerState // the state of each peer when the last search began
 	running  bool
@@ -33,21 +33,24 @@ type delivery struct {
 	next     time.Time
 }
 
-// A peerState has the facts about a peer that trigger a new search when they change, because the peer may then store
-// other files of this node.
+// A peerState has the facts about a peer that decide which of this node's changes it stores. When they change, the
+// search for changes that no other machine stores is repeated.
 type peerState struct {
-	knows     merkle.Stamp
-	root      merkle.Hash // a conflict copy has an old stamp
+	knows merkle.Stamp
+	// root is the peer's root hash. It shows the arrival of a conflict copy, which has no new stamp.
+	root      merkle.Hash
 	shortfall syncproto.Shortfall
-	own       syncproto.Shortfall // this node frees a file when a peer has proved its copy
+	// own is what this node has told the peer that it lacks. It changes when this node frees a file of which a peer has
+	// proved its copy.
+	own syncproto.Shortfall
 }
 
 func (s peerState) equal(o peerState) bool {
 	return s.knows == o.knows && s.root == o.root && s.shortfall.Equal(o.shortfall) && s.own.Equal(o.own)
 }
 
-// StoresTree reports whether a peer is a keeper that has promised to store all that it acknowledges. The encrypted
-// store cannot be asked, and is assumed to.
+// StoresTree reports whether a peer has promised to store all that it acknowledges, and is neither lazy nor a witness.
+// The encrypted store cannot be asked, and is assumed to store everything.
 func (t *Tracker) StoresTree(p *session.Peer) bool {
 	r := t.receipts[p]
 	return t.isKeeper(p) && (p.IsStore || r != nil && r.complete)
@@ -55,13 +58,14 @@ func (t *Tracker) StoresTree(p *session.Peer) bool {
 
 func (t *Tracker) stateOf(p *session.Peer) peerState {
 	knows := p.Had
-	if !p.SendOnly { // such a peer has also seen the changes that it has discarded
+	if !p.SendOnly { // a send-only peer's vector also covers the changes that it has discarded
 		knows = max(knows, p.Seen.Of(t.self))
 	}
 	return peerState{knows, p.Root, t.shortfalls.received[p], t.shortfalls.sent[p]}
 }
 
-// CountUndelivered brings the catalog's count of undelivered changes up to date. A search ends with ctx.
+// CountUndelivered updates the catalog's count of this node's changes that no other machine stores. If the peers have
+// to be asked, it starts a search in the background, which ends with ctx.
 func (t *Tracker) CountUndelivered(ctx context.Context, now time.Time) {
 	defer t.catalog.SaveUndelivered(now)
 	d, due, whole := &t.delivery, false, merkle.Stamp(0)
@@ -103,7 +107,7 @@ func (t *Tracker) CountUndelivered(ctx context.Context, now time.Time) {
 			case s.getPromise(ctx, last):
 			case s.anyAnswers():
 				s.findLeftOut(ctx, last)
-			default: // as while a returning peer scans its folder
+			default: // no peer has answered, as while a returning peer scans its folder
 				t.loop.Post(func() { d.next = time.Now().Add(shortestDeliveryDelay) })
 			}
 			t.loop.Post(func() { d.running = false })
@@ -111,7 +115,8 @@ func (t *Tracker) CountUndelivered(ctx context.Context, now time.Time) {
 	}
 }
 
-// getPromise asks the peers for their promises, and reports whether one covers this node's changes up to last.
+// getPromise asks the peers whether they store all that they acknowledge. It reports whether one of them does, and has
+// this node's changes up to the stamp last.
 func (s *soleSearch) getPromise(ctx context.Context, last merkle.Stamp) bool {
 	return slices.ContainsFunc(s.others, func(p *session.Peer) (covers bool) {
 		limited, cancel := context.WithTimeout(ctx, soleTimeout)
@@ -122,13 +127,13 @@ func (s *soleSearch) getPromise(ctx context.Context, last merkle.Stamp) bool {
 	})
 }
 
-// anyAnswers reports whether a peer has answered getPromise. If none has, a search would learn nothing.
+// anyAnswers reports whether some peer has not failed to answer so far. If all have, a search would learn nothing.
 func (s *soleSearch) anyAnswers() bool {
 	return slices.ContainsFunc(s.others, func(p *session.Peer) bool { return !s.failed[p] })
 }
 
-// findLeftOut tells the catalog which changes of this node, up to the stamp last, no peer stores. A file that was once
-// delivered becomes undelivered again only if all members that may have it deny that.
+// findLeftOut tells the catalog which changes of this node, up to the stamp last, no peer stores. A file that a peer
+// once stored is counted again only if all members that may have it deny that.
 func (s *soleSearch) findLeftOut(ctx context.Context, last merkle.Stamp) {
 	var left []File
 	var part merkle.Listing

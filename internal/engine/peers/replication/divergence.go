@@ -15,10 +15,12 @@ import (
 // changes: how many files it refuses, holds or leaves out, what blocks it, and which files are open. This file sends
 // those reports, and shows the received ones in the status.
 
-// shortfallInterval is the shortest time between two reports of the shortfall.
+// shortfallInterval is the shortest time between two reports to the peers of what this node does not store or cannot
+// apply. Urgent reports do not wait for it.
 const shortfallInterval = time.Second
 
-// shortfalls has what this node and its peers have reported to each other. A session without an entry has zeros.
+// shortfalls has the reports in which this node and its peers have told each other what they do not store or cannot
+// apply. A session without an entry has an empty report.
 type shortfalls struct {
 	sent, received map[*session.Peer]syncproto.Shortfall
 	next           time.Time // when the next report may be sent
@@ -26,14 +28,17 @@ type shortfalls struct {
 	notStored uint32    // the last result of leftOut
 	recount   time.Time // when the files may be counted again
 
-	blocked   string // the last results of review
+	// blocked is what blocks the sync here, as review last found it. places has the paths of the held changes and
+	// problems, and leftOutOf those of each peer's reported paths that this node ignores or has not selected.
+	blocked   string
 	places    []string
 	leftOutOf map[*session.Peer][]string
 	recheck   time.Time // when those may be looked for again
 }
 
-// Report sends this node's shortfall to the peers that do not know it yet. Without it, a peer would show this node as
-// in sync while its files are missing here. blockedAt returns what blocks the sync at or below a path.
+// Report tells the peers what this node does not store or cannot apply, unless they know it already. Otherwise a peer
+// would show this node as in sync while its files are missing here. blockedAt returns what blocks the sync at or below
+// a path.
 func (t *Tracker) Report(now time.Time, blockedAt func(string) error) {
 	s := &t.shortfalls
 	refused, held := t.host.Paths().Count(pathview.PartlyRefused), t.host.Paths().Count(pathview.Held)
@@ -74,8 +79,9 @@ func (t *Tracker) recvLimited() bool {
 	return false
 }
 
-// isUrgent reports whether a change of the shortfall must not wait for shortfallInterval. A peer that does not know of
-// an open database would put this node's journal beside a newer version of it.
+// isUrgent reports whether own, this node's report of what it cannot store or apply, differs from the one last sent in
+// a way that the peer must learn at once. For example, a peer that does not know of an open database would put this
+// node's journal beside a newer version of it.
 func isUrgent(sent, own syncproto.Shortfall) bool {
 	return sent.Scanning != own.Scanning || !slices.Equal(sent.InUse, own.InUse) ||
 		own.NearlyFull && !sent.NearlyFull

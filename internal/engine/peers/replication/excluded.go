@@ -15,8 +15,8 @@ import (
 // selected it. So a shortfall (divergence.go) lists places, the paths at or below which the held changes and problems
 // are. The other node replies with the places that it leaves out. Neither learns the other's ignore patterns.
 
-// placesOf shortens paths to their ancestors until the list fits into a shortfall, and drops those below another. It
-// returns nil if that is impossible. It modifies paths.
+// placesOf shortens paths to their ancestors until the list fits into a Shortfall message, and drops those below
+// another. It returns nil if that is impossible. It modifies paths.
 func placesOf(paths []string) []string {
 	if slices.ContainsFunc(paths, func(path string) bool { return safefs.Valid(path) != nil }) { // not a problem of one path
 		return nil
@@ -34,7 +34,8 @@ func placesOf(paths []string) []string {
 	return nil
 }
 
-// leftOutOf returns those of a peer's places that this node ignores or has not selected.
+// leftOutOf returns those of the paths at which p has reported held changes or problems that this node ignores or has
+// not selected.
 func (t *Tracker) leftOutOf(p *session.Peer) (places []string) {
 	for _, path := range t.shortfalls.received[p].Places {
 		if t.host.LeavesOut(path, t.tree.Get(path).IsDir()) {
@@ -44,7 +45,8 @@ func (t *Tracker) leftOutOf(p *session.Peer) (places []string) {
 	return places
 }
 
-// isExcused reports whether this node leaves out all that is held or blocked at a peer.
+// isExcused reports whether all held changes and problems of a peer are at paths that this node ignores or has not
+// selected. They then do not keep this node from being in sync.
 func (t *Tracker) isExcused(p *session.Peer) bool {
 	places := t.shortfalls.received[p].Places
 	return len(places) > 0 && slices.Equal(places, t.shortfalls.sent[p].LeftOut)

@@ -34,7 +34,8 @@ func (t *Tracker) mayDownloadFor(asker *session.Peer, path string) bool {
 	return slices.ContainsFunc(a.sources, func(p *session.Peer) bool { return p != asker && t.connected(p) })
 }
 
-// SourceAdded is called when a peer announces the synced version of a path.
+// SourceAdded is called when the peer source announces the synced version of a path. This node may now be able to
+// download the file, so it makes the other peers that have asked for it in vain ask again.
 func (t *Tracker) SourceAdded(path string, source *session.Peer) {
 	delete(t.attempts, path)
 	for p := range t.wanted {
@@ -44,7 +45,8 @@ func (t *Tracker) SourceAdded(path string, source *session.Peer) {
 	}
 }
 
-// Joined is called when a session begins.
+// Joined is called when a session begins. The new peer may have files that this node could not download, so it makes
+// the peers that have asked for those in vain ask again.
 func (t *Tracker) Joined() {
 	clear(t.attempts)
 	for p, paths := range t.wanted {

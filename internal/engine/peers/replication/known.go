@@ -17,8 +17,8 @@ import (
 // This file works out from the state of the sessions, without a query, which peers know a version: their trees have it.
 // A call may also send a peer the announcements that were held back, so that a waiting caller gets its answer soon.
 
-// Has reports whether a peer has all that is synced at and below a path. For the whole folder, "", it is enough that
-// the peer has acknowledged all announcements at some time after since.
+// Has reports whether a peer's tree has all versions that are synced at and below a path. For the whole folder, "", it
+// is enough that the peer has acknowledged all announcements at some time after since.
 func (t *Tracker) Has(p *session.Peer, path string, since time.Time) bool {
 	switch {
 	case p.Root == t.tree.Root().State:
@@ -31,9 +31,9 @@ func (t *Tracker) Has(p *session.Peer, path string, since time.Time) bool {
 	return !t.sessions.HasUnsentAt(p, folder.Below(path))
 }
 
-// HasChanges is Has for "resonate wait". It makes an exception for a database that was only read, whose checkpoint
-// waits on either side because a program has the database open. The trees differ until it closes, but both sides have
-// the same commits.
+// HasChanges reports, for "resonate wait", whether a peer's tree has the synced versions at and below a path. Unlike
+// Has, it makes an exception for a database that was only read, whose checkpoint waits on either side because a program
+// has the database open. The trees differ until it closes, but both sides have the same transactions.
 func (t *Tracker) HasChanges(p *session.Peer, path string, since time.Time) bool {
 	if t.Has(p, path, since) {
 		return true
@@ -56,7 +56,8 @@ func (t *Tracker) HasChanges(p *session.Peer, path string, since time.Time) bool
 	return hasAsked && !t.sessions.HasUnsentAt(p, func(at string) bool { return below(at) && !slices.Contains(read, at) })
 }
 
-// hasFile is Has for a path that a program waits for. It does not wait for the end of a first sync.
+// hasFile reports whether a peer's tree has the synced version of a path that a program waits for. Unlike Has, it does
+// not wait for the end of a first sync.
 func (t *Tracker) hasFile(p *session.Peer, path string) bool {
 	if !p.WasEqual && p.Root != t.tree.Root().State {
 		return t.sessions.Confirms(p, path)
@@ -64,7 +65,7 @@ func (t *Tracker) hasFile(p *session.Peer, path string) bool {
 	return t.Has(p, path, time.Time{})
 }
 
-// Present returns the peers that accept changes, and are not absent.
+// Present returns the connected peers that accept changes, except those that have long owed an answer and sent nothing.
 func (t *Tracker) Present(now time.Time) (list []*session.Peer) {
 	for _, p := range t.peers {
 		if !p.SendOnly && !p.Silence.Absent(now) {
@@ -130,7 +131,8 @@ func (t *Tracker) NeedMajority(heard []merkle.NodeID) error {
 // isMajority reports whether n is more than half of all. If all is 0, the total is unknown.
 func isMajority(n, all int) bool { return all > 0 && 2*n > all }
 
-// Lacking names the peers for which Has is false, or returns nil.
+// Lacking returns an error that names the connected peers whose trees do not have the synced versions at and below path
+// yet, as HasChanges judges it, or nil if there are none. It skips send-only peers, which take no changes.
 func (t *Tracker) Lacking(path string, since time.Time) error {
 	var lack []string
 	for _, id := range merkle.SortedNodes(t.peers) {

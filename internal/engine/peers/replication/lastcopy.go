@@ -125,7 +125,7 @@ func hasContent(why syncproto.MissingReason) bool {
 	return false
 }
 
-// add counts those of files that only the node has.
+// add asks the peers about files, and adds to the result those that no member but s.node is known to store.
 func (s *soleSearch) add(ctx context.Context, files []File) {
 	for _, p := range s.others {
 		files = s.without(ctx, p, files, Answer.Stores)

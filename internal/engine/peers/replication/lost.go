@@ -23,7 +23,7 @@ const (
 	resolved    LostState = "resolved"    // the path has left the list
 )
 
-// A LostVersion is one item of the list.
+// A LostVersion is a version whose content this node cannot get from any peer.
 type LostVersion struct {
 	Path  string
 	Size  int64
@@ -31,13 +31,13 @@ type LostVersion struct {
 	hash  string // the hash of its entry
 }
 
-// A LostList belongs to the replica's loop.
+// A LostList is the stored list of the versions whose contents this node cannot get. It belongs to the replica's loop.
 type LostList struct {
 	state    string
 	versions map[string]LostVersion
 }
 
-// LoadLost reads the list in a state directory.
+// LoadLost reads, from a state directory, the list of the versions whose contents this node cannot get.
 func LoadLost(state string) (*LostList, error) {
 	l := &LostList{state: state, versions: make(map[string]LostVersion)}
 	var v LostVersion
@@ -50,7 +50,8 @@ func (l *LostList) put(v LostVersion) {
 	}
 }
 
-// change makes a change in memory, and then in the file. It does not flush: what a crash undoes is reported again.
+// change updates the item of v.Path in memory, and then in the list's file. It does not sync the file to disk: what a
+// crash undoes is reported again.
 func (l *LostList) change(v LostVersion) error {
 	if l.put(v); len(l.versions) == 0 {
 		return statefile.Lost.Remove(l.state)
@@ -83,7 +84,8 @@ func (l *LostList) At(path string) (v LostVersion, ok bool) {
 	return v, ok
 }
 
-// Note lists the version e of a path. One that is accepted stays so.
+// Note records that the content of the version e of a path is unavailable or lost, as s says. A version that the user
+// has given up keeps that state.
 func (l *LostList) Note(path string, e *merkle.Entry, s LostState) {
 	if old := l.StateOf(path, e); old != s && old != Accepted {
 		_ = l.change(LostVersion{Path: path, Size: e.Size, State: s, hash: hashOf(e)}) // the next run finds it again

@@ -56,7 +56,7 @@ func (o *Poll) Lacks(p *session.Peer) string {
 	return n.lacks
 }
 
-// take records a verdict, and schedules the next question.
+// take records a node's answer about whether it stores the path, and schedules the next question.
 func (n *polled) take(v Verdict) {
 	if n.lacks = v.Cause; v.Has == Yes {
 		n.lacks = ""

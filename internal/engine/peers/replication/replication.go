@@ -77,6 +77,7 @@ type Tracker struct {
 	pending map[uint64]question         // this node's, by ID
 	silent  map[*session.Peer]time.Time // until when a peer that did not answer in time is not asked by Check
 
+	// receipts has each peer's answers about whether it stores the files that local programs wait for.
 	receipts map[*session.Peer]*receipts
 	dropped  time.Time // when old receipts were last dropped
 
@@ -134,8 +135,9 @@ func (t *Tracker) isOrphan(path string) bool {
 	return dir != "" && t.catalog.CurrentDisk(dir).Kind != merkle.Dir && !t.tree.Get(dir).Live()
 }
 
-// lackForPeers is Lack as this node reports it to peers. It also denies a copy that is here but no longer selected,
-// because nobody may rely on a copy that is about to be freed.
+// lackForPeers returns the reason that peers are given for why this node does not store e, the synced version of a
+// path. Unlike Lack, it also denies a copy that is here but no longer selected, because nobody may rely on a copy that
+// is about to be freed.
 func (t *Tracker) lackForPeers(path string, e *merkle.Entry) syncproto.MissingReason {
 	why := t.Lack(path, e)
 	if why == syncproto.LackNone && e.Live() && t.catalog.Unselected(path, e.IsDir()) {

@@ -19,30 +19,35 @@ import (
 // the announcement, and its answer with the acknowledgement. A peer that has promised to store everything is not asked
 // at all (answer.go).
 
-// A Need says what a writer waits for.
+// A Need describes the file whose writer, such as a program in fsync, waits until other nodes store it.
 type Need struct {
 	Path string
 	// Since is when the writer began to wait. Much older answers are not used, and a peer that lacks the file is asked
 	// again. If Since is zero, any answer about the synced version is accepted.
 	Since time.Time
-	To    Recipients // may be nil
+	// To has the sessions in which the version was announced, whose acknowledgement is therefore enough to show that
+	// they know it. It may be nil.
+	To Recipients
 	// NameOnly is set if no content is at stake, so that it is enough to know the version.
 	NameOnly bool
 }
 
 const (
 	receiptGrace = time.Second // an answer may be this much older than Need.Since
-	receiptTime  = time.Minute // a receipt that is unused for this long is dropped
-	maxAwaited   = 256         // unanswered queries with Await, in each direction of a session
+	// receiptTime is how long a peer's answer about a file is cached without being used.
+	receiptTime = time.Minute
+	// maxAwaited limits the unanswered queries that wait for a version to arrive, in each direction of a session.
+	maxAwaited = 256
 )
 
-// A receipt is what a peer has said about one version of a file.
+// A receipt caches a peer's answer to whether it stores one version of a file.
 type receipt struct {
 	polled
-	version        merkle.Hash
-	premature      bool      // the peer has answered before it knew the version
-	held           bool      // the peer cannot apply the version: see Verdict
-	declined       bool      // see Verdict
+	version   merkle.Hash
+	premature bool // the peer has answered before it knew the version
+	held      bool // the peer cannot apply the version: see Verdict
+	// declined is true if the peer ignores the path, has not selected it, or cannot store such a name or link.
+	declined       bool
 	answered, used time.Time // zero: never
 }
 
@@ -67,7 +72,8 @@ const (
 	lacking
 )
 
-// Stored reports whether a present keeper stores the synced version of a path, and if not, whether one still may.
+// Stored reports whether a responsive peer stores the synced version of n.Path, and if not, whether one still may. Lazy
+// nodes and witnesses do not count.
 func (t *Tracker) Stored(n Need) (is, may bool) {
 	for _, p := range t.Takers(n, time.Now()) {
 		if !t.isKeeper(p) {
@@ -82,13 +88,14 @@ func (t *Tracker) Stored(n Need) (is, may bool) {
 	return false, may
 }
 
-// Takers is Present without the peers that refuse the synced version of a path at present.
+// Takers returns the responsive peers that accept changes, except those that have said that they cannot apply the
+// synced version of n.Path at present.
 func (t *Tracker) Takers(n Need, now time.Time) []*session.Peer {
 	return slices.DeleteFunc(t.Present(now), func(p *session.Peer) bool { return t.refuses(p, n) })
 }
 
-// MajorityRefuses reports whether so many voters refuse or decline the synced version of n.Path that the others are no
-// majority.
+// MajorityRefuses reports whether so many voters cannot apply the synced version of n.Path, or will not store it, that
+// the others are no majority.
 func (t *Tracker) MajorityRefuses(n Need) bool {
 	voters, all := t.Locks.Voters()
 	others := all
@@ -133,8 +140,8 @@ func (t *Tracker) Delay(n Need) string {
 	return cmp.Or(strings.Join(causes, "; "), "no peer answers")
 }
 
-// StoredOrFetched reports whether a keeper, or the node lazy, stores the synced version of a path. If no keeper will,
-// it asks the node lazy to download the file.
+// StoredOrFetched reports whether the synced version of n.Path is stored by a peer that keeps its files, or by the lazy
+// node with the ID lazy. If no peer of the first kind will store it, it asks that lazy node to download the file.
 func (t *Tracker) StoredOrFetched(n Need, lazy merkle.NodeID) bool {
 	if is, may := t.Stored(n); is || may {
 		return is
@@ -174,13 +181,15 @@ func (t *Tracker) MajorityStores(n Need) bool {
 	return isMajority(have, all)
 }
 
-// needsCopy reports whether knowing the version is not enough for n.
+// needsCopy reports whether the writer of n needs the file's content on a node's disk, so that the version in that
+// node's tree is not enough.
 func (t *Tracker) needsCopy(n Need) bool {
 	e := t.tree.Get(n.Path)
 	return !n.NameOnly && e.Live() && !e.IsDir()
 }
 
-// wouldDownload reports whether copyStateOf may make a node download the file. p is nil for this node.
+// wouldDownload reports whether asking a node about its copy of n.Path may make it download the file, because it is
+// lazy. p is nil for this node.
 func (t *Tracker) wouldDownload(p *session.Peer, n Need) bool {
 	switch {
 	case !t.needsCopy(n):
@@ -235,7 +244,8 @@ func (t *Tracker) receiptsOf(p *session.Peer) *receipts {
 	return t.receipts[p]
 }
 
-// byReceipt is copyStateOf for a peer that has to be asked. knows says whether it has acknowledged the version.
+// byReceipt tells from p's cached answer whether p stores the synced version of n.Path, and sends p a new query if one
+// is due. knows says whether p has acknowledged the version.
 func (t *Tracker) byReceipt(p *session.Peer, n Need, knows bool) copyState {
 	all, e, now := t.receiptsOf(p), t.tree.Get(n.Path), time.Now()
 	r := all.byPath[n.Path]
@@ -258,7 +268,7 @@ func (t *Tracker) byReceipt(p *session.Peer, n Need, knows bool) copyState {
 	return s
 }
 
-// request makes an inquiry on a worker, and notes the verdict in r.
+// request starts a worker that asks in.peer whether it stores in.path, and records the answer in r.
 func (t *Tracker) request(r *receipt, in inquiry) {
 	all := t.receiptsOf(in.peer)
 	r.asking = true

@@ -12,7 +12,7 @@ import (
 // A user who has made a change asks on that same machine why it has not arrived elsewhere. So this file reports what
 // the incoming versions wait for to the peers, as a part of the shortfall (divergence.go).
 
-// ownWaits has the waits that this node reports.
+// ownWaits has the reasons why incoming versions wait here, as this node reports them to its peers.
 type ownWaits struct {
 	list []syncproto.Wait
 	next time.Time // when they may be listed again
@@ -24,7 +24,7 @@ func (t *Tracker) UpdateWaits(now time.Time, receives bool, list func(time.Time)
 	switch w := &t.waits; {
 	case !receives:
 		*w = ownWaits{}
-	case w.next.IsZero(): // most versions are applied long before
+	case w.next.IsZero(): // most versions are applied before the first report is due
 		w.next = now.Add(shortfallInterval)
 		fallthrough
 	case now.Before(w.next):

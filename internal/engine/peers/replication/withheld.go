@@ -14,18 +14,21 @@ import (
 // serves it, the node stops waiting (catalog/withheld.go). In neither case does it have to poll: each peer remembers
 // the question for the rest of the session, and announces the file when it can serve it.
 
-// wantedFiles is the state of the answering side.
+// wantedFiles remembers the files that peers have asked for and that this node could not serve, so that it can announce
+// them once it can.
 type wantedFiles struct {
 	wanted   map[*session.Peer]map[string]bool // the synced or incoming files that each peer has asked for in vain
 	changed  []string                          // the wanted files whose records have changed
 	newRules bool
-	attempts map[string]attempt // by path: see forward.go
+	// attempts has, by path, the failed downloads of this lazy node: see forward.go.
+	attempts map[string]attempt
 
 	replaced   map[string]bool // the wanted files that an unsent local change has replaced
 	nextReview time.Time       // when reviewReplaced next checks replaced
 }
 
-// answerWanted answers an EntryQuery with Wanted.
+// answerWanted tells a peer that cannot get some files whether this node can serve each, or why not. It remembers those
+// that it may be able to serve later, to announce them then.
 func (t *Tracker) answerWanted(p *session.Peer, q *syncproto.EntryQuery) {
 	a := &syncproto.CopyAnswer{ID: q.ID, Exact: true}
 	for _, path := range q.Paths {
@@ -63,11 +66,13 @@ func (w *wantedFiles) RecordChanged(path string) {
 	}
 }
 
-// RulesChanged is RecordChanged for all paths.
+// RulesChanged notes that the ignore rules have changed, so that this node may now be able to serve any file that a
+// peer has asked for in vain.
 func (w *wantedFiles) RulesChanged() { w.newRules = true }
 
-// reviewReplaced finds the wanted files whose local change has been undone. It has to poll, because an undo need not
-// change the record. It takes at most a hundredth of the loop's time.
+// reviewReplaced finds the files that a peer could not get because of an unsent local change, and whose change has been
+// undone since. It has to poll, because an undo need not change the record. It takes at most a hundredth of the loop's
+// time.
 func (t *Tracker) reviewReplaced(now time.Time) {
 	if len(t.replaced) == 0 || now.Before(t.nextReview) {
 		return
@@ -82,7 +87,7 @@ func (t *Tracker) reviewReplaced(now time.Time) {
 	t.nextReview = now.Add(100 * time.Since(begun))
 }
 
-// announceWanted announces the wanted files that this node can serve by now.
+// announceWanted announces to each peer the files that it has asked for in vain, and that this node can serve by now.
 func (t *Tracker) announceWanted() {
 	for p, paths := range t.wanted {
 		review := func(path string) {
@@ -109,10 +114,12 @@ func (t *Tracker) announceWanted() {
 	t.changed, t.newRules = nil, false
 }
 
-// Sources is what some peers have said about a file.
+// Sources sorts the peers that were asked about a file by whether they can serve its content.
 type Sources struct {
-	Serving   []*session.Peer
-	Withheld  bool            // one of the others withholds it, or knows that a further node does
+	Serving []*session.Peer
+	// Withheld is true if a peer that does not serve the file refuses to because it ignores it, or knows that a further
+	// node does.
+	Withheld  bool
 	Differing []*session.Peer // they have another version in their trees, or none
 	Lazy      []*session.Peer // they have not downloaded it, and try to if they are asked again
 }

@@ -28,47 +28,53 @@ import (
 // The outbox ends with its session. The next session finds what was not delivered by comparing the trees.
 
 const (
-	maxRound     = 512       // the most paths in one round
-	announceSize = 256 << 10 // the size at which a round is split into several messages
-	announceCost = 128       // the estimated size of an announcement without content
+	// maxRound is the most paths that are taken from the queue and announced together.
+	maxRound = 512
+	// announceSize is the size at which announcements that are sent together are split into several messages.
+	announceSize = 256 << 10
+	announceCost = 128 // the estimated size of an announcement without content
 )
 
 // An outbox has the announcements to one peer, from when they are queued until they are acknowledged.
 type outbox struct {
-	out           []outgoing      // the queue, oldest first
-	queued        map[string]bool // the paths in out; true: the bytes of a small file may be sent inline
-	withFiles     map[string]bool // the directories in out whose small files are announced with them
-	seq           uint64
-	unacked       map[uint64]unacked
-	inlineBytes   int       // the bytes of file contents in unacked
-	filledAt      time.Time // when inlineBytes last reached maxInline
-	lastAck       time.Time // when the peer last acknowledged something
-	lastSent      time.Time // when something was last announced
-	extraUnacked  int       // extra announcements allowed in unacked, because the peer is stuck
-	loads         chan load // rounds that loadAndSend is to read files for, and send
-	loading       int       // how many loads are queued or being sent
-	SendOnly      bool      // the peer only sends: it gets no announcements
-	queuedAnswers int       // how many answers to the peer's barriers are in out
-	inBatch       bool      // the start of a batch was sent, and its end was not
-	batched       int       // how many in unacked belong to batches
-	deferred      bool      // all of out is deferred: see forward.go
-	deferredAt    time.Time // when the last deferred item was added
-	sent          progress.Outgoing
-	uploads       uploads
+	out          []outgoing      // the queue, oldest first
+	queued       map[string]bool // the paths in out; true: the bytes of a small file may be sent inline
+	withFiles    map[string]bool // the directories in out whose small files are announced with them
+	seq          uint64
+	unacked      map[uint64]unacked
+	inlineBytes  int       // the bytes of file contents in unacked
+	filledAt     time.Time // when inlineBytes last reached maxInline
+	lastAck      time.Time // when the peer last acknowledged something
+	lastSent     time.Time // when something was last announced
+	extraUnacked int       // extra announcements allowed in unacked, because the peer is stuck
+	// loads passes announcements to the worker loadAndSend, which reads their small files and sends them.
+	loads         chan load
+	loading       int  // how many loads are queued or being sent
+	SendOnly      bool // the peer only sends: it gets no announcements
+	queuedAnswers int  // how many answers to the peer's barriers are in out
+	inBatch       bool // the start of a batch was sent, and its end was not
+	batched       int  // how many in unacked belong to batches
+	// deferred is true if all of out is held back, because another node announces the same changes to the peer: see
+	// forward.go.
+	deferred   bool
+	deferredAt time.Time // when the last deferred item was added
+	sent       progress.Outgoing
+	uploads    uploads
 	noticeState
 	moveNoteState
 	priorityState
 }
 
-// A load is work for loadAndSend: either a round whose small files are still to be read, or advance notices of changes,
-// which must not overtake an earlier round.
+// A load is work for the worker loadAndSend: either announcements whose small files may still have to be read, or
+// notices, which must not overtake earlier announcements.
 type load struct {
 	list    []syncproto.Announcement
 	bytes   int // the estimated size of list when it is sent
 	notices []syncproto.Notice
 }
 
-// push adds an item to the queue, which is then no longer deferred.
+// push appends an item to the queue. That ends any delay of the queue for changes that another node announces to the
+// peer too.
 func (a *outbox) push(o outgoing) {
 	a.out, a.deferred = append(a.out, o), false
 	a.count(o, 1)
@@ -95,13 +101,15 @@ type outgoing struct {
 	batch  *syncproto.Batch
 	other  syncproto.Message
 
-	further bool           // the path is a new file that may be bundled: see sendmorebundles.go
-	size    progress.Count // see countOf
-	sized   bool
-	urgent  bool // somebody waits for this message
+	further bool // the path is a new file that may be bundled: see sendmorebundles.go
+	// size caches what the item counts in the progress, if sized is true.
+	size   progress.Count
+	sized  bool
+	urgent bool // somebody waits for this message
 }
 
-// isMessage reports whether o is sent as a message of its own. Otherwise it is a path, which is announced in a round.
+// isMessage reports whether o is sent as a message of its own. Otherwise it is a path, which can share a message with
+// other announcements.
 func (o outgoing) isMessage() bool {
 	return o.op != nil || o.passed != nil || o.batch != nil || o.other != nil
 }
@@ -117,12 +125,13 @@ func (o outgoing) covers(covers func(string) bool) bool {
 // An unacked announcement is one that the peer has not acknowledged yet.
 type unacked struct {
 	outgoing
-	inlineBytes int           // bytes of content that were sent with it
-	edit        bool          // it was sent as an edit
-	files       merkle.Bundle // the files that were bundled with a directory
-	counted     string        // the path under which the progress counts files
-	batched     bool          // it is part of a batch, which the peer handles only when complete
-	missed      bool          // the peer has asked for its content, which a user has overwritten
+	inlineBytes int // bytes of content that were sent with it
+	// edit is true if it was sent as a user's single edit, with priority over bulk work.
+	edit    bool
+	files   merkle.Bundle // the files that were bundled with a directory
+	counted string        // the path under which the progress counts files
+	batched bool          // it is part of a batch, which the peer handles only when complete
+	missed  bool          // the peer has asked for its content, which a user has overwritten
 }
 
 // NoteMissed records that the peer has asked for the content of an unacknowledged path, and did not get it.
@@ -148,8 +157,8 @@ func (p *Peer) Unconfirmed() map[string]bool {
 	return paths
 }
 
-// maxLoading is how many loads may be pending for one peer. It is also the capacity of outbox.loads, so the loop never
-// blocks on that channel.
+// maxLoading is how many jobs may be pending for the worker that reads small files and sends them to one peer. It is
+// also the capacity of outbox.loads, so the loop never blocks on that channel.
 const maxLoading = 2
 
 func newOutbox() outbox {

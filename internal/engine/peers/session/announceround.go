@@ -15,22 +15,25 @@ import (
 
 // An announceRound collects the announcements that are sent to a peer together.
 type announceRound struct {
-	s      *Manager
-	p      *Peer
-	list   []syncproto.Announcement
-	bytes  int  // the estimated size of list
-	budget int  // the size from which only edits get their contents
+	s     *Manager
+	p     *Peer
+	list  []syncproto.Announcement
+	bytes int // the estimated size of list
+	// budget is the size of list from which only a user's single edits still get their contents attached.
+	budget int
 	room   int  // bytes of files that the rate limit still allows
 	loads  bool // some files are still to be read
 }
 
-// beginRound returns an empty round. It first logs all state that the round may reveal, as Send does.
+// beginRound returns an empty list of announcements to be sent to p together. It first logs all state that they may
+// reveal, as Send does.
 func (s *Manager) beginRound(p *Peer, budget int) *announceRound {
 	_ = s.catalog.WriteAhead()
 	return &announceRound{s: s, p: p, budget: budget, room: p.room()}
 }
 
-// sendRound announces a round of paths from the head of the queue. It stops at an item that is a message of its own.
+// sendRound takes up to about maxRound paths from the head of p's queue, and announces them together. It stops at an
+// item that is a message of its own.
 func (s *Manager) sendRound(p *Peer, budget int) {
 	r := s.beginRound(p, budget)
 	paths := 0 // often one, between the moves of many files
@@ -51,13 +54,14 @@ func (s *Manager) sendRound(p *Peer, budget int) {
 	r.send()
 }
 
-// isFull reports whether further paths should wait for the next round, which has room for their contents. A round is
-// never full while something urgent is queued behind them.
+// isFull reports whether r has no room for more file contents, so that further paths should wait to be announced later,
+// with their contents. It returns false while something urgent is queued behind them.
 func (r *announceRound) isFull() bool {
 	return (r.bytes >= r.budget || r.p.inlineFull()) && !r.p.hasUrgent()
 }
 
-// send sends the announcements of a round, behind those of earlier rounds.
+// send sends the collected announcements. If files have to be read first, or earlier announcements are still with the
+// worker loadAndSend, it passes them to that worker, which keeps the order.
 func (r *announceRound) send() {
 	p := r.p
 	p.lastSent = time.Now()
@@ -84,7 +88,9 @@ func (r *announceRound) addPath(path string, inline bool) *syncproto.Announcemen
 	return a
 }
 
-// addVersion is addPath without the details that describe adds.
+// addVersion adds an announcement of the newest version of path to r. It returns the announcement, or nil if the peer
+// needs none or must not get it yet. With inline, a small file may be read and sent along. Unlike addPath, it adds
+// neither a file's block list nor a directory's number of entries and mtime.
 func (r *announceRound) addVersion(path string, inline bool) *syncproto.Announcement {
 	s, p := r.s, r.p
 	e, edit := s.o.Waiting.Newest(path), p.takeEdit(path) && p.admitsEdits()
@@ -116,7 +122,7 @@ func (r *announceRound) addVersion(path string, inline bool) *syncproto.Announce
 	return a
 }
 
-// count counts bytes of contents that were added to a round.
+// count charges bytes of attached file contents to the size of r, and to the peer's limits of flow control and rate.
 func (r *announceRound) count(bytes int) {
 	if r.p.inlineBytes < maxInline && r.p.inlineBytes+bytes >= maxInline {
 		r.p.filledAt = time.Now()
@@ -161,8 +167,8 @@ func fitsInline(e *merkle.Entry) bool {
 // nil.
 var toLoad = make([]byte, 0, 1)
 
-// loadAndSend is a session's worker for loads. It reads the small files of each round and sends the round, until ctx
-// ends.
+// loadAndSend is the worker of a session that reads the small files which go with announcements, and then sends those
+// announcements, in order, until ctx ends.
 func (s *Manager) loadAndSend(ctx context.Context, p *Peer) {
 	for {
 		select {

@@ -18,13 +18,15 @@ import (
 // uploadTimeout is how long uploads may show no progress before they count as stalled.
 const uploadTimeout = 2 * workReportInterval
 
-// uploads are the transfers that a lazy peer waits for.
+// uploads tracks the transfers of this node's new versions to other peers. A lazy peer keeps its old copies of those
+// files until the transfers have ended.
 type uploads struct {
 	to      []*Peer   // the peers that are downloading; empty: the lazy peer waits for nothing
 	advance time.Time // when an upload last began or made progress
 }
 
-// supplyOf returns the Supply of an announcement to p.
+// supplyOf returns the mark by which the announcement a tells p whether this node can supply the content, and whether
+// it is still uploading it to other peers.
 func (s *Manager) supplyOf(p *Peer, a *syncproto.Announcement) syncproto.Availability {
 	switch e := a.Entry; {
 	case e.Kind != merkle.File || e.Size == 0:
@@ -59,7 +61,8 @@ func (s *Manager) noteUpload(p *Peer, a *syncproto.Announcement) bool {
 	return true
 }
 
-// Downloaders returns the peers that download each announced file and are not absent.
+// Downloaders returns the peers that download each announced file, except those that have long owed an answer and sent
+// nothing.
 func (s *Manager) Downloaders() (list []*Peer) {
 	now := time.Now()
 	for id, p := range s.peers {

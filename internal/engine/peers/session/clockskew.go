@@ -5,8 +5,9 @@ import "time"
 // This file measures the difference between a peer's clock and this machine's, from the times in hellos and roots.
 
 const (
-	// SkewStep is the smallest change of a skew that is taken into account. A smaller one may be only the delay of a
-	// message, and the times of a peer's versions must not shift between listing and restoring them.
+	// SkewStep is the smallest change of the difference between two clocks that is taken into account. A smaller one
+	// may be only the delay of a message, and the times of a peer's versions must not shift between listing and
+	// restoring them.
 	SkewStep = 2 * time.Second
 	// muchSkew is the smallest skew that is reported to the user.
 	muchSkew = time.Minute
@@ -40,7 +41,7 @@ func (s *Skew) Ahead(now time.Time) time.Duration {
 	return s.ahead
 }
 
-// Much returns the result of Ahead if that is large enough to report, and otherwise 0.
+// Much returns how far the peer's clock is ahead, if the difference is large enough to report, and otherwise 0.
 func (s *Skew) Much(now time.Time) time.Duration {
 	if ahead := s.Ahead(now); ahead.Abs() >= muchSkew {
 		return ahead
@@ -48,7 +49,8 @@ func (s *Skew) Much(now time.Time) time.Duration {
 	return 0
 }
 
-// changed returns the result of Much, and whether that differs by at least muchSkew from the last reported value.
+// changed returns how far the peer's clock is ahead, or 0 if that is too little to report. It also returns whether that
+// differs by at least muchSkew from the last reported value.
 func (s *Skew) changed(now time.Time) (ahead time.Duration, changed bool) {
 	if ahead = s.Much(now); (ahead - s.reported).Abs() < muchSkew {
 		return ahead, false

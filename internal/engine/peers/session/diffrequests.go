@@ -29,8 +29,9 @@ func (s *Manager) defersAnswer(p *Peer, path string, e *merkle.Entry, asked int)
 	return true
 }
 
-// answerDeferred announces the deferred paths if the roots still differ after this node has applied the peer's
-// versions. Versions that came from the peer are not announced back.
+// answerDeferred announces the paths that p has requested, and that were put off because p probably had newer versions.
+// It does so only if the roots still differ after this node has applied p's versions. Versions that came from p are not
+// announced back.
 func (s *Manager) answerDeferred(p *Peer, now time.Time) {
 	if len(p.deferredAsks) == 0 || p.diff != nil || s.work.Changing() || s.AwaitsVersions(now) {
 		return

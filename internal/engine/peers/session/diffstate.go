@@ -3,7 +3,8 @@ package session
 // This file answers questions about the state of a comparison. exchange.go explains how trees are compared.
 
 // NeedsComparison reports whether p's tree must be compared even if no root has changed. That is so before the first
-// comparison of a session, after AskAgain, and when a move note was handled while paths are postponed.
+// comparison of a session, after AskAgain, and when a move's note was handled after a comparison had skipped paths that
+// were being moved.
 func (p *Peer) NeedsComparison() bool {
 	return p.diffed == diffKey{} || p.comparesDue && !p.postponed.IsZero()
 }

@@ -21,7 +21,8 @@ const (
 	editWindow = time.Second
 )
 
-// groupLife is how long a group is kept without a change. Bulk work pauses while it waits for a peer.
+// groupLife is how long the recent changes of a directory are remembered after the last of them. Bulk work pauses while
+// it waits for a peer.
 const groupLife = 5 * time.Second
 
 // A ChangeKind says what has happened at a path.
@@ -45,13 +46,15 @@ func ChangeKindOf(old, e *merkle.Entry) ChangeKind {
 	return NewFile
 }
 
-// RecentChanges are the recent changes of a folder. The zero value is ready for use. It is not safe for concurrent use.
+// RecentChanges remembers the recent changes of a folder, to tell a user's single edit from bulk work. The zero value
+// is ready for use. It is not safe for concurrent use.
 type RecentChanges struct {
 	groups map[groupKey]*group
 	swept  time.Time
 }
 
-// A groupKey identifies a group. With NewDir, the group covers the whole subtree at dir.
+// A groupKey identifies the changes that are counted together to detect bulk work: those of one kind in the directory
+// dir. With NewDir, it covers all that is created in the subtree at dir.
 type groupKey struct {
 	dir  string
 	kind ChangeKind
@@ -67,7 +70,8 @@ type change struct {
 	at   time.Time
 }
 
-// Note counts a change, and reports whether it is an edit.
+// Note counts a change, and reports whether it looks like a user's single edit, because few other paths near it have
+// just changed.
 func (c *RecentChanges) Note(path string, kind ChangeKind, now time.Time) (edit bool) {
 	c.sweep(now)
 	k := c.keyOf(path, kind)
@@ -79,13 +83,13 @@ func (c *RecentChanges) Note(path string, kind ChangeKind, now time.Time) (edit 
 	g.last = slices.DeleteFunc(g.last, func(o change) bool { return o.path == path || now.Sub(o.at) > editWindow })
 	edit = len(g.last) < fewChanges
 	g.last = append(slices.Delete(g.last, 0, max(0, len(g.last)-fewChanges)), change{path, now})
-	if kind == NewDir && k.kind != NewDir { // the new group inherits the count, so bulk work stays bulk work
+	if kind == NewDir && k.kind != NewDir { // the new directory inherits the count, so bulk work stays bulk work
 		c.groups[groupKey{path, NewDir}] = &group{slices.Clone(g.last)}
 	}
 	return edit
 }
 
-// keyOf returns the group of a change.
+// keyOf returns the key under which a change is counted together with its neighbours.
 func (c *RecentChanges) keyOf(path string, kind ChangeKind) groupKey {
 	dir, _ := merkle.SplitPath(path)
 	if kind == Changed {
@@ -99,7 +103,7 @@ func (c *RecentChanges) keyOf(path string, kind ChangeKind) groupKey {
 	return groupKey{dir, NewFile}
 }
 
-// sweep drops the groups that have been idle for groupLife.
+// sweep forgets the changes of the directories in which nothing has changed for groupLife.
 func (c *RecentChanges) sweep(now time.Time) {
 	if now.Sub(c.swept) < editWindow {
 		return

@@ -34,7 +34,8 @@ func (s *Manager) Send(p *Peer, m syncproto.Message) {
 	p.transmit(m)
 }
 
-// transmit is Send for goroutines other than the loop. What m reveals must be logged already.
+// transmit sends a message to the peer, and closes the session if that fails. Any goroutine may call it. Unlike
+// Manager.Send, it does not log the state that m reveals, so that must be logged already.
 func (p *Peer) transmit(m syncproto.Message) {
 	if err := p.conn.Send(m); err != nil {
 		p.Close(fmt.Errorf("send: %w", err))
@@ -166,7 +167,8 @@ type diffKey struct {
 	begun         bool   // always true, so that the key for two empty folders is not the zero value
 }
 
-// StartDiff starts a comparison with the peer's tree, unless one is under way or was done with the same diffKey.
+// StartDiff starts a comparison with the peer's tree, unless one is under way, or the last one had the same roots,
+// peer's vector and horizon.
 func (s *Manager) StartDiff(p *Peer) {
 	key := diffKey{
 		mine: s.tree.Root().State, theirs: p.Root, begun: true,
@@ -188,8 +190,8 @@ func (s *Manager) StartDiff(p *Peer) {
 	s.Send(p, p.diff.Start())
 }
 
-// startFirstDiff is StartDiff for a new session. A peer that returns with a tree that this node has had too has nothing
-// new, so the comparison ends at the root. If the roots do not become equal then, the next one is complete.
+// startFirstDiff starts the first comparison of a session. A peer that returns with a tree that this node has had too
+// has nothing new, so the comparison ends at the root. If the roots do not become equal then, the next one is complete.
 func (s *Manager) startFirstDiff(p *Peer) {
 	s.StartDiff(p)
 	if s.o.Lazy || s.o.SendOnly || p.SendOnly { // a lazy node has a use for the peer's older versions
@@ -270,9 +272,9 @@ func (s *Manager) askFor(p *Peer, found syncproto.Found) {
 	}
 }
 
-// sendAsks sends the requests that askFor has collected. A node with a mount has the peer hold back its answers until
-// the last request, so that the notices of all changes arrive together. The mount needs that because the trees do not
-// show in which order the peer made the changes.
+// sendAsks requests the entries and subtrees that the comparison has found so far. A node with a mount has the peer
+// hold back its answers until the last request, so that the notices of all changes arrive together. The mount needs
+// that because the trees do not show in which order the peer made the changes.
 func (s *Manager) sendAsks(p *Peer) {
 	asks := syncproto.Ask(p.entries, p.subtrees)
 	if p.askedNotices && s.mounted && len(asks) > 1 {

@@ -55,10 +55,13 @@ const (
 
 // priorityState tracks the urgent items in the queue to a peer, and the items that prevent overtaking.
 type priorityState struct {
-	edits        []queuedEdit // the queued paths that are edits, the newest last
-	urgent       int          // queued items that somebody waits for, other than edits
-	ordered      int          // queued operations and boundaries of batches, which no edit overtakes
-	lastFollower string       // the last edit that must not overtake new files: see Work.FollowsNewFiles
+	// edits has the queued paths that are a user's single edits and go ahead of bulk work, the newest last.
+	edits   []queuedEdit
+	urgent  int // queued items that somebody waits for, other than edits
+	ordered int // queued operations and boundaries of batches, which no edit overtakes
+	// lastFollower is the path of the last single deletion or link that is urgent, but must not overtake the new files
+	// before it: see Work.FollowsNewFiles.
+	lastFollower string
 	unackedEdits int
 	// editBytes is how many bytes of content were sent with the unacknowledged edits.
 	editBytes int
@@ -75,18 +78,20 @@ func (a *priorityState) count(o outgoing, by int) {
 	}
 }
 
-// isEdit counts a change that is about to be announced, and reports whether it is an edit.
+// isEdit counts a change that is about to be announced, and reports whether it is a user's single edit, which is sent
+// ahead of bulk work.
 func (s *Manager) isEdit(path string, kind ChangeKind) bool {
 	return len(s.peers)+len(s.guests.open) > 0 && s.recent.Note(path, kind, time.Now())
 }
 
-// A queuedEdit is a queued path that is an edit.
+// A queuedEdit is a queued path that a user has changed on its own, and that is therefore sent ahead of bulk work.
 type queuedEdit struct {
 	path       string
 	difference bool // if it becomes bulk work, its content is left out, and the peer fetches a difference
 }
 
-// noteEdit marks a queued path as an edit. If there are too many edits, the oldest becomes bulk work.
+// noteEdit marks a queued path as a user's single edit, to be sent ahead of bulk work. If too many paths are marked,
+// the oldest loses its mark.
 func (a *outbox) noteEdit(e queuedEdit) {
 	if a.takeEdit(e.path); len(a.edits) == maxQueuedEdits {
 		if oldest := a.edits[0]; oldest.difference && a.IsQueued(oldest.path) {
@@ -102,7 +107,7 @@ func (a *priorityState) editAt(path string) int {
 	return slices.IndexFunc(a.edits, func(e queuedEdit) bool { return e.path == path })
 }
 
-// takeEdit removes a path from the queued edits, and reports whether it was one.
+// takeEdit removes a path from those that are to be sent ahead of bulk work, and reports whether it was one of them.
 func (a *priorityState) takeEdit(path string) bool {
 	i := a.editAt(path)
 	if i >= 0 {
@@ -111,7 +116,8 @@ func (a *priorityState) takeEdit(path string) bool {
 	return i >= 0
 }
 
-// admitsEdits reports whether the limit of unacknowledged edits allows another one.
+// admitsEdits reports whether another edit may be sent ahead of bulk work, because fewer than maxUnackedEdits are
+// unacknowledged.
 func (a *priorityState) admitsEdits() bool { return a.unackedEdits < maxUnackedEdits }
 
 // mayOvertake reports whether an item may be sent before the rest of the queue. Nothing overtakes an operation, a batch
@@ -166,8 +172,8 @@ func (a *outbox) unqueueOne(path string) {
 	a.noteDequeued(path)
 }
 
-// sendDelay returns how long the head of the queue has to wait, or 0. budget is how many bytes of contents the next
-// round may add.
+// sendDelay returns how long the head of the queue has to wait, or 0. budget is how many bytes of file contents may go
+// with the next announcements.
 func (p *Peer) sendDelay(now time.Time) (wait time.Duration, budget int) {
 	if head := p.out[0]; head.passed != nil || head.other != nil { // the peer does not acknowledge these
 		return 0, 0
@@ -220,8 +226,9 @@ type meteredLink interface {
 	ControlBacklog() (bytes, rate int64)
 }
 
-// backlog returns how many bytes wait to be sent over the control stream, and the budget for a round. The link counts
-// compressed bytes, which backlog converts to bytes before compression.
+// backlog returns how many bytes wait to be sent over the control stream. budget is the backlog from which bulk
+// announcements wait, and also about how many bytes are added at a time. The link counts compressed bytes, which
+// backlog converts to bytes before compression.
 func (p *Peer) backlog() (bytes, budget int) {
 	bytes, budget = p.conn.Queued()+p.loadBytes, maxBudget
 	if link, ok := p.Link.(meteredLink); ok {
@@ -239,8 +246,8 @@ func (p *Peer) Congested() bool { return p.conn.Queued() >= maxQueued }
 // AckTime is how long a peer may acknowledge nothing and still count as keeping up.
 const AckTime = 200 * time.Millisecond
 
-// fullTime is how long a peer may take to make room for more small files. It flushes them before it acknowledges any,
-// which takes a slow disk a second.
+// fullTime is how long a peer may take to make room for more small files. It syncs them to disk before it acknowledges
+// any, which takes a slow disk a second.
 const fullTime = 2 * time.Second
 
 // inlineFull reports whether the peer has maxInline bytes of small files unacknowledged, and is not stuck. It is then
@@ -261,14 +268,16 @@ func (p *Peer) hasFastLine() bool {
 	return rate >= maxInline
 }
 
-// RoomForInline is the free space below which a node wants only the contents of edits with their announcements.
+// RoomForInline is the free disk space below which a node wants no file contents with the announcements of bulk work,
+// but only with single edits.
 const RoomForInline = 3 * maxInline
 
-// takesInline reports whether bulk work may send p more small files with their announcements. An indirect peer gets the
-// contents from other nodes, and a peer whose disk is nearly full asks for what fits.
+// takesInline reports whether bulk work may send p more small files with their announcements. A peer in another site
+// may get the contents through the gateways instead, and a peer whose disk is nearly full asks for what fits.
 func (p *Peer) takesInline() bool { return p.inlineBytes < maxInline && !p.Indirect && !p.NearlyFull }
 
-// RecvLimited reports whether a rate limit applies to what is received. Only block streams wait for that.
+// RecvLimited reports whether a rate limit applies to what is received from the peer. It delays only the streams that
+// fetch blocks, not messages.
 func (p *Peer) RecvLimited() bool {
 	link, ok := p.Link.(interface{ RecvLimited() bool })
 	return ok && link.RecvLimited()
@@ -281,8 +290,8 @@ func (p *Peer) isLimited() bool { return p.Link.Room() < math.MaxInt }
 // for the limit. The peer fetches the rest over its block streams, which do.
 func (p *Peer) room() int { return max(0, p.Link.Room()-p.conn.Queued()-p.inlineBytes) }
 
-// editRoom returns how many bytes of content an edit may add. Bulk work uses up a rate limit, so edits may exceed the
-// limit by maxEditDebt.
+// editRoom returns how many bytes of content may go with the announcement of a user's single edit. Bulk work uses up a
+// rate limit, so edits may run ahead of the limit by maxEditDebt.
 func (p *Peer) editRoom() int {
 	if p.isLimited() {
 		debt, rate, _ := p.Backlog()

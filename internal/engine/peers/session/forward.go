@@ -24,7 +24,8 @@ const (
 	deferMost = 30 * time.Second
 )
 
-// audiences are the lists that this node and a peer have sent each other.
+// audiences has the lists in which this node and a peer have told each other to which nodes they announce changes
+// directly. Neither needs to forward the other's changes to those nodes at once.
 type audiences struct {
 	audience     []merkle.NodeID     // the peer's audience, sorted
 	sentAudience *syncproto.Audience // the audience that the peer was last sent; nil: none
@@ -47,8 +48,9 @@ func (s *Manager) updateAudience() {
 	}
 }
 
-// sendAudience sends p this node's audience if that has changed. Call it before sending announcements. A peer without a
-// hub has few peers, so it gets the list only to correct an earlier one.
+// sendAudience sends p the list of the nodes to which this node announces directly, if that has changed. Call it before
+// sending announcements. A peer with few peers of its own, which shows in its having no hub (hub.go), gets the list
+// only to correct an earlier one.
 func (s *Manager) sendAudience(p *Peer) {
 	if p.sentAudience != s.audience && (!p.hub.IsZero() || p.sentAudience != nil) {
 		p.sentAudience = s.audience
@@ -66,8 +68,8 @@ func (p *Peer) reaches(other *Peer) bool {
 }
 
 // forward calls queue for each peer and guest except from, which is the source of a change, or nil for a change of this
-// node. If from announces to a peer itself, the new items are deferred, unless that peer's queue has other items that
-// are not.
+// node. If from announces to a peer itself, the new items are held back as probably needless, unless that peer's queue
+// has other items that are due.
 func (s *Manager) forward(from *Peer, queue func(p *Peer)) {
 	for p := range s.Receivers() {
 		if p == from {
@@ -109,11 +111,13 @@ func (p *Peer) AnnounceWaiting(paths []string) {
 // Announcements are held back while other nodes are expected to bring a peer the same changes: all announcements for an
 // indirect peer (sites.go), and deferred ones for any peer.
 
-// mayHold reports whether the announcements that are queued for a peer may be held back.
+// mayHold reports whether the announcements that are queued for a peer may be delayed, because other nodes are expected
+// to bring it the same changes.
 func (p *Peer) mayHold() bool { return p.Indirect || p.deferred }
 
-// heldBack reports whether the announcements for a peer are held back now. Holding ends after a timeout, when the
-// answer to a barrier is queued, or during a batch. The whole queue is then sent.
+// heldBack reports whether the announcements for a peer are delayed now, because other nodes are expected to bring it
+// the same changes. The delay ends after a timeout, when the answer to a barrier is queued, or during a batch. The
+// whole queue is then sent.
 func (s *Manager) heldBack(p *Peer, now time.Time) bool {
 	if !p.mayHold() || len(p.out) == 0 {
 		return false
@@ -131,7 +135,8 @@ func (s *Manager) heldBack(p *Peer, now time.Time) bool {
 	return !p.flushing
 }
 
-// FlushHeld sends a peer the announcements that were held back.
+// FlushHeld has the announcements sent to p that were delayed because other nodes were expected to bring it the same
+// changes.
 func (s *Manager) FlushHeld(p *Peer) {
 	if p.mayHold() && !p.flushing && len(p.out) > 0 {
 		p.flushing = true
@@ -139,8 +144,9 @@ func (s *Manager) FlushHeld(p *Peer) {
 	}
 }
 
-// dropHeld drops the held announcements. Call it when the peer is known to have the same tree. A queue with the
-// answer to a barrier stays: the peer waits for that answer, and its root can arrive before the answer is sent.
+// dropHeld drops the announcements that were delayed in case other nodes brought the peer the same changes. Call it
+// when the peer is known to have the same tree. A queue with the answer to a barrier stays: the peer waits for that
+// answer, and its root can arrive before the answer is sent.
 func (p *Peer) dropHeld() {
 	if !p.mayHold() || p.flushing || p.inBatch || p.queuedAnswers > 0 || len(p.out) == 0 {
 		return

@@ -27,7 +27,8 @@ type peerView struct {
 	arrival members.JoinPoint // when a guest was admitted; zero for a member, which must get all tombstones
 }
 
-// hides reports whether e is left out of the peer's view: it is not live, and is from before the guest's arrival.
+// hides reports whether e is left out of the tree that a guest is shown: it is not live, and dates from before the
+// guest was admitted.
 func (s *peerView) hides(e *merkle.Entry) bool {
 	return !e.Live() && s.arrival.Follows(merkle.Component{Node: e.Version.Author, Stamp: e.Version.Stamp})
 }
@@ -74,7 +75,8 @@ func (s *Manager) checkRoles(p *Peer, theirs *syncproto.Hello) error {
 	return nil
 }
 
-// prepare sets up a guest's view of the tree before the hellos, or returns why the session is refused.
+// prepare sets up the tree that a guest is shown, without the tombstones from before its admission, or returns why the
+// session is refused. It runs before the hellos.
 func (g *guests) prepare(p *Peer) error {
 	s := g.s
 	arrival, _ := s.cluster.Arrival(members.ID(p.ID))
@@ -109,7 +111,7 @@ func (g *guests) known() ([]syncproto.Known, merkle.Vector) {
 	return []syncproto.Known{{Node: s.self, Seen: seen}}, horizon
 }
 
-// join is Manager.join for a guest.
+// join registers a session with a guest after its handshake, and sends the first messages.
 func (g *guests) join(p *Peer, h *syncproto.Hello) {
 	s := g.s
 	if old := g.open[p.ID]; old != nil {
@@ -131,7 +133,8 @@ func (g *guests) join(p *Peer, h *syncproto.Hello) {
 	s.CompareRoots(p)
 }
 
-// handle is Manager.Handle for the messages that a guest may send.
+// handle handles a guest's message, so that it changes nothing but the state of that guest's session. An error ends the
+// session.
 func (g *guests) handle(p *Peer, m syncproto.Message) error {
 	s := g.s
 	defer func(last time.Time) { s.LastChange = last }(s.LastChange) // its requests must not delay the members' roots

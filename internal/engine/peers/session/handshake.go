@@ -75,7 +75,8 @@ func exchange[M syncproto.Message](p *Peer, mine M, kind string) (none M, _ erro
 	return none, &protocolError{p.ID.Short(), fmt.Errorf("%T instead of %s: %w", m, kind, merkle.ErrFormat)}
 }
 
-// hello returns this node's Hello for p. unread is the result of unreadDirs.
+// hello returns this node's Hello for p. unread names the top-level directories that this node, if it is new, has yet
+// to read.
 func (s *Manager) hello(p *Peer, unread []syncproto.DirTag) *syncproto.Hello {
 	s.catalog.WriteAheadSeen(s.Knowledge())
 	name := Name(s.folder)
@@ -168,7 +169,7 @@ func (s *Manager) proposeFolder(p *Peer, mine, theirs *syncproto.Hello) (reconci
 	return id, nil
 }
 
-// adoptFolder makes an ID final. Peers that know this folder by another ID have to reconnect.
+// adoptFolder saves id as the ID of the shared folder. Peers that know this folder by another ID have to reconnect.
 func (s *Manager) adoptFolder(id reconcile.FolderID) error {
 	f := &s.folder.Marker.Folder
 	if f.Shared && f.ID == id {

@@ -54,8 +54,8 @@ func (s *Manager) known() []syncproto.Known {
 	return out
 }
 
-// Knowledge returns a hash of the members' vectors and the horizon. It serves only to detect that these have changed,
-// and is never sent.
+// Knowledge returns a hash of what each member is known to have seen, and of the horizon. It serves only to detect that
+// these have changed, and is never sent.
 func (s *Manager) Knowledge() merkle.Hash {
 	var b []byte
 	for _, k := range s.known() {

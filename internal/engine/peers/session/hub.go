@@ -26,21 +26,30 @@ import (
 const smallMesh = 4
 
 const (
-	gatherTime  = 500 * time.Millisecond // how long a hub waits for further roots, unless all are equal
+	// gatherTime is how long the node that collects the roots of a large cluster (the hub) waits for further ones
+	// before it answers, unless all are equal.
+	gatherTime = 500 * time.Millisecond
+	// confirmTime is how long a node waits for the hub to report that a peer has the same root, before it asks that
+	// peer itself.
 	confirmTime = 3 * time.Second
 )
 
-// hubState is what this node knows of a peer's roots, for the exchange through a hub.
+// hubState is what this node knows of a peer's roots. In a large cluster, most of them arrive through a hub: one node
+// that collects the roots of the others, and reports which are equal.
 type hubState struct {
 	hub        merkle.NodeID    // the peer's hub; zero: it has none
 	rootID     syncproto.RootID // identifies Peer.Root in a hub's list
 	directRoot merkle.Hash      // the last root that came from the peer, and not through the hub
 	horizon    merkle.Vector    // what all members had seen, as sent with directRoot
-	passOn     bool             // the only other peer has sent new vectors, which this one gets without gathering
-	dueSince   time.Time        // when delayRoot began to delay a Root for the peer; zero: none is delayed
+	// passOn is true if this node's only other peer has sent new vectors of what the members have seen. They are passed
+	// on to this peer without waiting for more.
+	passOn   bool
+	dueSince time.Time // when delayRoot began to delay a Root for the peer; zero: none is delayed
 }
 
-// chooseHub picks this node's hub. Call it when the peers have changed, or when one of them has gained or lost a hub.
+// chooseHub picks this node's hub: the node that collects the roots in a large cluster, so that not every node sends
+// its root to every other. With few peers there is none. Call it when the peers have changed, or when one of them has
+// gained or lost a hub.
 func (s *Manager) chooseHub() {
 	s.hub = merkle.NodeID{}
 	if len(s.peers) <= smallMesh || s.o.SendOnly { // the tree of a send-only node may differ for good
@@ -54,14 +63,15 @@ func (s *Manager) chooseHub() {
 	}
 }
 
-// viaHub reports whether this node and a peer learn each other's roots from their hub. They do not while the last roots
-// that they have sent each other differ.
+// viaHub reports whether this node and a peer learn each other's roots from a third node that collects them, their hub.
+// They do not while the last roots that they have sent each other differ.
 func (s *Manager) viaHub(p *Peer) bool {
 	shared := !s.hub.IsZero() && p.hub == s.hub && p.sentRoot.hub == s.hub
 	return shared && s.hub != s.self && s.hub != p.ID && p.directRoot == p.sentRoot.state
 }
 
-// unconfirmed reports whether the hub has failed to confirm in time that a peer has this node's root.
+// unconfirmed reports whether the hub, the node that collects the roots, has failed to confirm in time that a peer has
+// this node's root.
 func (s *Manager) unconfirmed(p *Peer, now time.Time) bool {
 	if p.Root == s.tree.Root().State {
 		p.dueSince = time.Time{}
@@ -86,7 +96,8 @@ func (s *Manager) delayRoot(p *Peer, d time.Duration, now time.Time) bool {
 	return wait > 0
 }
 
-// hubKnows reports whether p is this node's hub, and would learn nothing from the Root that key summarizes.
+// hubKnows reports whether p is the node that collects this node's roots (its hub), and would learn nothing from the
+// Root that key summarizes.
 func (s *Manager) hubKnows(p *Peer, key rootKey) bool {
 	if p.ID != s.hub || key.hub != p.sentRoot.hub || key.state != p.sentRoot.state ||
 		!p.Seen.Covers(s.catalog.Seen()) || !p.horizon.Covers(s.catalog.Horizon()) {
@@ -99,14 +110,16 @@ func (s *Manager) hubKnows(p *Peer, key rootKey) bool {
 	return !slices.ContainsFunc(s.known(), func(k syncproto.Known) bool { return !theirs[k.Node].Covers(k.Seen) })
 }
 
-// An agreement lists the peers that have this node as their hub, and have reported the same root as it has.
+// An agreement lists the peers that send their roots to this node for collection, as their hub, and have reported the
+// same root as it has.
 type agreement struct {
 	roots    []syncproto.RootID
 	hash     merkle.Hash // the hash of roots, to detect changes
 	complete bool        // no peer with this node as its hub has reported another root
 }
 
-// agreement returns the list that this node sends as a hub.
+// agreement lists the peers that have chosen this node to collect their roots, and whose roots equal its own. They are
+// sent that list, which saves them from sending each other their roots.
 func (s *Manager) agreement() agreement {
 	a, state := agreement{complete: true}, s.tree.Root().State
 	var b []byte
@@ -124,7 +137,8 @@ func (s *Manager) agreement() agreement {
 	return a
 }
 
-// describeHub sets the fields of a Root message that concern hubs, except for Agree and Ask.
+// describeHub adds to a Root message which node collects this node's roots (its hub), and the serial number by which
+// that node refers to this root. It does nothing without a hub.
 func (s *Manager) describeHub(m *syncproto.Root) {
 	if s.hub.IsZero() {
 		return
@@ -135,7 +149,9 @@ func (s *Manager) describeHub(m *syncproto.Root) {
 	m.Hub, m.Serial = s.hub, s.serial
 }
 
-// handleHub handles the fields of a peer's Root that concern hubs. p.Root and p.Seen are set already.
+// handleHub handles the fields of a peer's Root that serve to exchange roots through one collecting node, the hub:
+// which hub the peer uses, whether it asks for this node's root, and which nodes it reports as having the same root.
+// p.Root and p.Seen are set already.
 func (s *Manager) handleHub(p *Peer, m *syncproto.Root) {
 	changed := p.hub.IsZero() != m.Hub.IsZero()
 	if m.State == p.directRoot && len(s.peers) == 2 {
@@ -155,7 +171,8 @@ func (s *Manager) handleHub(p *Peer, m *syncproto.Root) {
 	}
 }
 
-// confirm records that the peers that the hub has listed in m have the same root as this node.
+// confirm records that the peers in m.Agree have the same root as this node. hub has collected their roots, and has
+// sent m.
 func (s *Manager) confirm(hub *Peer, m *syncproto.Root) {
 	serials := make(map[[16]byte]uint64, len(m.Agree))
 	for _, id := range m.Agree {

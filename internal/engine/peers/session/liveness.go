@@ -22,8 +22,9 @@ const SilentTime = 2500 * time.Millisecond
 // A Silence measures how long a peer has owed an answer and sent nothing at all. TCP may take half a minute to notice a
 // dead connection. Every byte counts, on any stream: on a slow line a whole message can take seconds.
 type Silence struct {
-	since  time.Time // when the oldest unanswered request was sent; zero: there is none
-	Shared bool      // the other peers were asked to probe it, too
+	since time.Time // when the oldest unanswered request was sent; zero: there is none
+	// Shared is true once the other peers were asked to test whether this peer answers them.
+	Shared bool
 
 	heard atomicTime
 
@@ -36,8 +37,8 @@ type Silence struct {
 // stallStep shows a stall, during which the peer's answer could not be read.
 const stallStep = SilentTime / 5
 
-// watch records a stall of this process. It reschedules itself until SilentTime has passed since both the request and
-// the last stall.
+// watch detects that this process has not been running, so that the lost time does not count against the peer. It
+// reschedules itself until SilentTime has passed since both the request and the last such stall.
 func (s *Silence) watch() {
 	if s.stalled() {
 		s.resumed.note()
@@ -121,10 +122,12 @@ func (h heardStream) Read(b []byte) (int, error) {
 // may fetch from a third node, and then it flushes. So a busy peer sends a work report at intervals, which is an empty
 // Ack. Serving blocks to the peer counts as a report too.
 
-// workReportInterval is the time between two work reports.
+// workReportInterval is the time between the empty Acks by which a node tells a peer that it is still fetching or
+// applying that peer's changes.
 const workReportInterval = 2 * time.Second
 
-// reportWork sends p a work report every workReportInterval, for as long as its versions are being fetched or applied.
+// reportWork sends p an empty Ack, as a sign of progress, every workReportInterval for as long as its versions are
+// being fetched or applied.
 func (s *Manager) reportWork(p *Peer, now time.Time) {
 	if now.Before(p.reportAt) {
 		s.loop.WakeIn(p.reportAt.Sub(now))

@@ -89,7 +89,8 @@ func (s *Manager) ChangeMembers(ctx context.Context, change func(*members.Set) e
 	return errors.Join(err, failed)
 }
 
-// membersChanged saves and sends the set if it has changed, and closes the sessions with forgotten nodes.
+// membersChanged saves and sends the set of members if it has changed, and closes the sessions with nodes that were
+// removed from it.
 func (s *Manager) membersChanged() {
 	digest := s.cluster.Digest()
 	if digest == s.applied {
@@ -119,8 +120,8 @@ const (
 	spreadPause = 50 * time.Millisecond
 )
 
-// spreadMembers sends the set to all peers and guests if it has changed, unless the pause after the last time is not
-// over.
+// spreadMembers sends the set of members to all peers and guests if it has changed. A node with many peers first lets a
+// pause pass since it last did so.
 func (s *Manager) spreadMembers(now time.Time) {
 	if s.spread == s.applied {
 		return
@@ -164,7 +165,7 @@ func (s *Manager) saveMembers() {
 	s.unsaved = err != nil
 }
 
-// reportForgotten reports a problem if this node is forgotten.
+// reportForgotten reports a problem if this node was removed from the members.
 func (s *Manager) reportForgotten() {
 	if e, ok := errors.AsType[*ForgottenError](forgottenIn(s.cluster, members.ID(s.self))); ok {
 		s.o.Problems.Report(forgottenOwner, folder.StateDir, "this node "+e.how()+": local changes are no longer synced", "to join again, run on another machine: resonate invite")
@@ -174,7 +175,8 @@ func (s *Manager) reportForgotten() {
 // guestCloseDelay is how long a guest's session lasts after this node has left, so that the guest can read that it has.
 const guestCloseDelay = time.Second
 
-// closeForgotten ends the sessions with nodes that are forgotten, and no longer waits for them.
+// closeForgotten ends the sessions with nodes that were removed from the members, and stops keeping tombstones for
+// them.
 func (s *Manager) closeForgotten() {
 	self, _ := s.cluster.Member(members.ID(s.self))
 	// A member that leaves keeps its sessions open, so that the new set reaches its peers. They then close the
@@ -199,8 +201,8 @@ func (s *Manager) Refuses(id merkle.NodeID) error {
 	return cmp.Or(forgottenIn(s.cluster, members.ID(s.self)), forgottenIn(s.cluster, members.ID(id)))
 }
 
-// refusesPeer is Refuses for a session. It also refuses the session if either node has become a guest, or has ceased to
-// be one.
+// refusesPeer returns an error if the session with p must end, because one of the two nodes was removed from the
+// members, has become a guest, or has ceased to be one.
 //
 // A store that was removed is still read, because this process provides its session, and only from heads that members
 // have signed. A remote node that connects with the removed store's key is refused.
@@ -306,8 +308,8 @@ func (s *Manager) IsStore(id merkle.NodeID) bool {
 // HasReceiver reports whether a connected peer or a store takes this node's changes. Any goroutine may call it.
 func (s *Manager) HasReceiver() bool { return s.receives.Load() }
 
-// noteReceivers updates the results of HasReceiver and SendsNotices. Call it when the peers or the members have
-// changed.
+// noteReceivers records whether any peer or store takes this node's changes, and whether any peer wants notices, so
+// that other goroutines can read that. Call it when the peers or the members have changed.
 func (s *Manager) noteReceivers() {
 	has := slices.ContainsFunc(s.cluster.List(), func(m members.Member) bool { return m.Store && !m.Forgotten })
 	for p := range s.Receivers() {

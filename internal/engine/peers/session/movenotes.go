@@ -18,25 +18,29 @@ import (
 // note is open, or this node has yet to follow one, comparisons skip its names. The skipped paths are postponed, and
 // comparePostponed compares the trees again afterwards.
 
-// moveNoteState is the state of the notes between this node and a peer.
+// moveNoteState tracks the notes of moves that a peer has yet to acknowledge, and the paths that comparisons have
+// skipped because of moves.
 type moveNoteState struct {
 	openNotes map[string]bool // the paths of the notes that the peer has yet to acknowledge
 	lastNote  string          // the path of the last note that was queued
 	moves     []groupedMove   // the moves whose notes end the queue: see pushOperation
 
-	postponed   time.Time // when the first of the postponed paths was skipped; zero: none is postponed
-	comparesDue bool      // a note was dealt with since the last comparison began
-	noteAwaited time.Time // see AwaitNote
+	// postponed is when a comparison first skipped a path that is being moved, or zero if no path waits to be compared
+	// again.
+	postponed   time.Time
+	comparesDue bool // a note was dealt with since the last comparison began
+	// noteAwaited is until when the next comparison waits for a move's note that has not arrived.
+	noteAwaited time.Time
 }
 
-// AwaitNote records that the postponed paths wait for a note that has not arrived. They are not compared again before
-// until, unless a note is handled first.
+// AwaitNote records that the paths which were skipped because of a move wait for its note, which has not arrived. They
+// are not compared again before until, unless a note is handled first.
 func (p *Peer) AwaitNote(until time.Time) { p.noteAwaited = until }
 
-// postponeTime is how long barriers wait for the comparison of postponed names.
+// postponeTime is how long barriers wait for the comparison of paths that were skipped because they are being moved.
 const postponeTime = time.Second
 
-// announceNotes queues the notes that a new peer may lack.
+// announceNotes queues the notes of moves that a newly connected peer may lack.
 func (s *Manager) announceNotes(p *Peer) {
 	if p.IsStore || p.Root == s.tree.Root().State {
 		return
@@ -59,7 +63,8 @@ func (s *Manager) AnnounceNote(n *reconcile.MoveNote, from []*Peer) {
 	})
 }
 
-// announceNote queues a note for the peer, and records it as open if the peer has to follow it.
+// announceNote queues the note of a move for the peer. If the peer has yet to repeat the move, comparisons skip its two
+// names until the peer acknowledges the note.
 func (p *Peer) announceNote(n *reconcile.MoveNote) {
 	if p.hides(n.Entry) {
 		return
@@ -73,7 +78,8 @@ func (p *Peer) announceNote(n *reconcile.MoveNote) {
 	p.openNotes[n.Path], p.lastNote = true, n.Path
 }
 
-// HasNote records that the peer has handled the note at path. It does nothing if path is not an open note.
+// HasNote records that the peer has handled the move note at path, so that comparisons no longer skip its names. It
+// does nothing unless that note was waiting for the peer's acknowledgement.
 func (a *moveNoteState) HasNote(path string) {
 	if a.openNotes[path] {
 		delete(a.openNotes, path)
@@ -118,8 +124,8 @@ func (s *Manager) WillMove(p *Peer, path string, e *merkle.Entry) bool {
 }
 
 // mayGiveWay reports whether the peer may have to move path because of competing moves. That is so if path is at or
-// below the target of a move, this node has nothing at that target, and the peer has an open note of a related move to
-// another target.
+// below the target of a move, this node has nothing at that target, and the peer has yet to acknowledge the note of a
+// related move to another target.
 func (s *Manager) mayGiveWay(p *Peer, path string) bool {
 	for n := range s.o.Notes.ToAbove(path) {
 		isOpen := func(k *reconcile.MoveNote) bool { return k.To != n.To && p.openNotes[k.Path] }
@@ -138,7 +144,8 @@ func (s *Manager) Postpone(p *Peer) {
 	}
 }
 
-// CompareAfterNote schedules a comparison of the postponed paths. Call it when this node has handled a note.
+// CompareAfterNote schedules a new comparison of the paths that were skipped because they were being moved. Call it
+// when this node has handled the note of a move.
 func (s *Manager) CompareAfterNote() {
 	for _, p := range s.peers {
 		p.comparesDue = true
@@ -167,8 +174,9 @@ func (s *Manager) isMoving(p *Peer, path string) bool {
 	return s.mayGiveWay(p, path) || reconcile.IsNotePath(path) && s.o.DueNotes.Len() > 0
 }
 
-// withoutMoving removes from a step of the comparison the paths for which isMoving is true, and postpones them. A
-// subtree that contains the target of a pending move is compared name by name instead of being requested whole.
+// withoutMoving removes from a step of the comparison the paths of moves that this node or the peer has yet to repeat,
+// and has them compared later. A subtree that contains the target of a pending move is compared name by name instead of
+// being requested whole.
 func (s *Manager) withoutMoving(p *Peer, step *merkle.Step) {
 	if len(p.openNotes)+s.o.DueNotes.Len() == 0 {
 		return
@@ -191,8 +199,9 @@ func (s *Manager) withoutMoving(p *Peer, step *merkle.Step) {
 	step.Entries, step.Absent = slices.DeleteFunc(step.Entries, skip), slices.DeleteFunc(step.Absent, skip)
 }
 
-// comparePostponed compares the trees again if paths were postponed: when all notes are handled, or after postponeTime
-// if some are. It also sets p.Compared after postponeTime, so that barriers do not wait for the remaining notes.
+// comparePostponed compares the trees again if paths were skipped because of moves: when the notes of all moves are
+// handled, or after postponeTime if some are. It also sets p.Compared after postponeTime, so that barriers do not wait
+// for the remaining notes.
 func (s *Manager) comparePostponed(p *Peer, now time.Time) {
 	if p.openNotes != nil && p.Idle() { // a note that the peer already had is never sent or acknowledged
 		p.openNotes, p.comparesDue = nil, true

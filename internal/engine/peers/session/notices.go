@@ -29,8 +29,12 @@ type noticeState struct {
 	noticesDue   bool     // something was queued since the last notices
 	unnoticed    []string // the queued paths that have no notice
 
-	noticed      map[string]syncproto.Notice // open notices, closed when this node has no work left at their paths
-	noticedQueue map[string]bool             // open notices of queued paths, which stay open while those are queued
+	// noticed has the notices of changes that the peer still expects. Each is ended when this node has no work left at
+	// its path.
+	noticed map[string]syncproto.Notice
+	// noticedQueue has the queued paths for which the peer has a notice. Those notices are not ended while the paths
+	// are queued.
+	noticedQueue map[string]bool
 }
 
 // WantNotices makes this node ask all its peers, now and later, for advance notice of the changes that they have yet to
@@ -178,7 +182,7 @@ func (s *Manager) closeNotices(p *Peer) {
 	s.sendNotices(p, list)
 }
 
-// sendNotices sends notices behind the announcements that are being loaded.
+// sendNotices sends notices to p, behind any announcements whose small files a worker is still reading.
 func (s *Manager) sendNotices(p *Peer, list []syncproto.Notice) {
 	switch {
 	case len(list) == 0:

@@ -20,9 +20,11 @@ type Operation struct {
 	From, To        string      // To is empty for a deletion
 	State, Replaced merkle.Hash // the hashes of the subtrees at From and To, before the operation
 	By              reconcile.Author
-	Noted           bool           // the announcement of the move's note follows
-	Horizon         *merkle.Vector // as in syncproto.Move
-	Succeeded       bool           // as in syncproto.Move
+	Noted           bool // the announcement of the move's note follows
+	// Horizon is the horizon of the node that made the move, or nil: see syncproto.Move.
+	Horizon *merkle.Vector
+	// Succeeded is true if another entry has taken over the old name: see syncproto.Move.
+	Succeeded bool
 }
 
 // AnnounceOperation queues an operation for all peers except the one that it came from.
@@ -41,8 +43,9 @@ const maxMoveGroup = 128
 // A groupedMove is one of a run of queued moves whose notes are together at the end of the queue.
 type groupedMove struct{ note, from, to string }
 
-// pushOperation queues an operation. A peer applies consecutive moves in one turn and with one flush, but a note
-// between two moves ends the run. So a move is inserted ahead of the notes of the moves just before it.
+// pushOperation queues a move or a recursive deletion. A peer applies consecutive moves in one turn and with one sync
+// to disk, but a note between two moves ends the run. So a move is inserted ahead of the notes of the moves just before
+// it.
 func (a *outbox) pushOperation(o outgoing) {
 	if !a.joinsMoves(o.op) {
 		a.moves = nil
@@ -55,8 +58,8 @@ func (a *outbox) pushOperation(o outgoing) {
 	}
 }
 
-// joinsMoves reports whether op is a move that may go ahead of the notes of the group: nothing else was queued since,
-// and it depends on none of those moves.
+// joinsMoves reports whether op is a move that may go ahead of the notes of the moves that were queued just before it:
+// nothing else was queued since, and it depends on none of those moves.
 func (a *outbox) joinsMoves(op *Operation) bool {
 	first := len(a.out) - len(a.moves)
 	if !op.Noted || first < 0 || len(a.moves) == maxMoveGroup {
@@ -118,8 +121,9 @@ func (s *Manager) expand(p *Peer, seq uint64) {
 	s.Pump(p)
 }
 
-// AnnounceBatch calls announce, which queues at most n changes, and encloses them in a batch if n is at least 2. from
-// is a peer that the batch came from, or nil. For unordered, see syncproto.Batch.
+// AnnounceBatch calls announce, which queues at most n changes. If n is at least 2, it marks them as a batch, which a
+// peer applies only when it has all of them. from is a peer that the batch came from, or nil. For unordered, see
+// syncproto.Batch.
 func (s *Manager) AnnounceBatch(by reconcile.Author, unordered bool, n int, from *Peer, announce func()) {
 	if n < 2 {
 		announce()

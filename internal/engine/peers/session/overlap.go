@@ -28,8 +28,10 @@ type overlap struct {
 	shared      []syncproto.DirTag
 	unconfirmed []syncproto.DirTag // this node's unread directories, until a comparison has shown which the peer has
 
-	led     []syncproto.DirTag // this node's unread directories, if the peer publishes first: see Leads
-	lastLed time.Time          // when the handshake ended, or NoteLed was last called
+	// led has this node's unread directories, if the peer publishes its files in them first, so that this node can
+	// adopt its versions: see Leads.
+	led     []syncproto.DirTag
+	lastLed time.Time // when the handshake ended, or NoteLed was last called
 }
 
 // topOf returns the tag of the top-level directory that is or contains dir. The folder's root has a tag of its own.
@@ -38,8 +40,8 @@ func topOf(dir string) syncproto.DirTag {
 	return syncproto.TagOf(top)
 }
 
-// overlapOf computes the overlap from the two hellos. If both nodes have unread directories, the one with a non-empty
-// tree leads, or else the one with the smaller ID.
+// overlapOf finds, from the two hellos, the directories in which both nodes may have the same files. If both have
+// unread directories, the node with a non-empty tree publishes first, or else the one with the smaller ID.
 func overlapOf(mine, theirs *syncproto.Hello) overlap {
 	o := overlap{shared: theirs.Unread}
 	if hasOwnFiles := !theirs.Root.IsZero() && theirs.Highest == 0; hasOwnFiles {
@@ -70,10 +72,12 @@ func (p *Peer) Leads(dir string) bool {
 	return len(p.led) > 0 && p.mayHaveFiles(dir) && slices.Contains(p.led, topOf(dir))
 }
 
-// NoteLed records that a leading peer is still announcing directories, so that AwaitsLeader goes on waiting.
+// NoteLed records that the peer, which publishes first where both nodes may have the same files, is still announcing
+// directories. AwaitsLeader then goes on waiting for its versions.
 func (p *Peer) NoteLed(now time.Time) { p.lastLed = now }
 
-// AwaitsLeader reports whether the new directory dir should not be read yet, since its versions may be on their way.
+// AwaitsLeader reports whether the new directory dir should not be read yet, because a peer that may have the same
+// files publishes first, and its versions may be on their way.
 func (s *Manager) AwaitsLeader(dir string, now time.Time) bool {
 	for _, p := range s.peers {
 		if wait := p.lastLed.Add(askedTime).Sub(now); wait > 0 && p.Leads(dir) {
@@ -94,8 +98,9 @@ func (s *Manager) AnnounceAdopted(path string, v *merkle.Version, from []*Peer) 
 	}
 }
 
-// findOverlap marks as shared each of this node's unread directories in which a comparison has found entries of the
-// peer. When the comparison ends, the others no longer count as overlap.
+// findOverlap records in which of this node's unread directories a comparison has found entries of the peer, which may
+// therefore have the same files. When the comparison ends, small files in the other directories are sent with their
+// announcements again.
 func (s *Manager) findOverlap(p *Peer, found syncproto.Found) {
 	if len(p.unconfirmed) == 0 {
 		return
@@ -118,7 +123,8 @@ func (s *Manager) findOverlap(p *Peer, found syncproto.Found) {
 	}
 }
 
-// Loaded is called when the index is loaded, before any session.
+// Loaded notes whether this node is new, and so has yet to read its folder. Call it when the index is loaded, before
+// any session.
 func (s *Manager) Loaded() { s.unread.Store(s.catalog.RecordCount() == 0) }
 
 // unreadDirs returns, on a new node, the top-level directories that have at least minUnreadFiles files. It reads the

@@ -74,10 +74,11 @@ type Peer struct {
 	reportAt time.Time  // when reportWork next checks for work to report; zero: there is no work
 
 	outbox
-	DrainedAt  time.Time              // when the outbox was last found empty, with all acknowledged
-	acks       []uint64               // acknowledgements that EndTurn has yet to send
-	theirs     map[string]merkle.Hash // versions that the peer has announced since the roots were last equal
-	confirming map[string]merkle.Hash // versions that Confirms has announced
+	DrainedAt time.Time              // when the outbox was last found empty, with all acknowledged
+	acks      []uint64               // acknowledgements that EndTurn has yet to send
+	theirs    map[string]merkle.Hash // versions that the peer has announced since the roots were last equal
+	// confirming has the versions that Confirms has announced to learn whether the peer has them.
+	confirming map[string]merkle.Hash
 
 	Root     merkle.Hash       // the last root hash that the peer has reported
 	Seen     merkle.Vector     // the changes that the tree with that root includes
@@ -88,10 +89,12 @@ type Peer struct {
 	InOrder bool
 	// Compared is true once this node has, or has asked for, all that the peer had at the start of the session. The
 	// peer announces later changes by itself.
-	Compared          bool
-	RootSent          bool      // the peer has sent a Root
-	sentRoot          rootKey   // the summary of the last Root that the peer was sent
-	sentRootAt        time.Time // when that Root was sent; zero: compareLate has nothing to do
+	Compared bool
+	RootSent bool    // the peer has sent a Root
+	sentRoot rootKey // the summary of the last Root that the peer was sent
+	// sentRootAt is when the peer was last sent a Root, or a later comparison of the roots was scheduled. It is zero if
+	// no such comparison is pending.
+	sentRootAt        time.Time
 	diff              *syncproto.Diff
 	entries, subtrees []string      // paths that diff has found, and that are not requested yet
 	askedAt           time.Time     // when sendAsks last sent a request
@@ -112,7 +115,8 @@ type Peer struct {
 	Had        merkle.Stamp // this node's last stamp when the trees were last equal
 }
 
-// Backlog implements syncproto.Line. known is false if the link does not implement it.
+// Backlog returns how many bytes wait for the line to the peer, and the line's rate. known is false if the link cannot
+// tell. It implements syncproto.Line.
 func (p *Peer) Backlog() (bytes, rate int64, known bool) {
 	if line, ok := p.Link.(syncproto.Line); ok {
 		return line.Backlog()
@@ -320,7 +324,7 @@ func (s *Manager) join(p *Peer, h *syncproto.Hello) {
 		p.Close(err)
 		return
 	}
-	if err := s.refusesPeer(p); err != nil { // so may the set of members
+	if err := s.refusesPeer(p); err != nil { // the members may have changed since the hellos, too
 		p.Close(err)
 		return
 	}

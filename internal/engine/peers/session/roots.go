@@ -39,12 +39,13 @@ type rootParts struct {
 	agreement func() agreement
 }
 
-// rootKeyFor returns the summary of the Root that p would be sent now. If this node is p's hub and the two roots are
-// equal, it also returns the list of the nodes that agree.
+// rootKeyFor returns a summary of the Root message that p would be sent now, to detect whether it differs from the last
+// one. If p has chosen this node to collect the roots of a large cluster (hub.go), and their two roots are equal, it
+// also returns the list of the peers that have reported the same root.
 func (s *Manager) rootKeyFor(p *Peer, parts rootParts) (key rootKey, a agreement) {
 	// The placeholder for knowledge keeps the key from being zero, so that the root of an empty folder is sent too.
 	key = rootKey{state: s.tree.Root().State, knowledge: merkle.Hash{1}, hub: s.hub}
-	if !p.Indirect { // an indirect peer gets the vectors through the gateways
+	if !p.Indirect { // otherwise the gateways of the sites bring it the members' vectors
 		key.knowledge = parts.knowledge()
 	}
 	if p.hub == s.self && p.Root == key.state {
@@ -130,9 +131,9 @@ func (s *Manager) sendRootIfDue(p *Peer, now time.Time, parts rootParts) {
 	s.compareLate(p, now)
 }
 
-// gathersKnowledge reports whether a Root that has only new vectors is delayed to collect more of them. In a long chain
-// of nodes, each node's vector would otherwise travel the whole length by itself. So the nodes wait for different
-// times, and the first one's Root collects the vectors of all others on its way.
+// gathersKnowledge reports whether a Root whose only news is what the members have seen is delayed, to collect more
+// such news. In a long chain of nodes, each node's vector would otherwise travel the whole length by itself. So the
+// nodes wait for different times, and the first one's Root collects the vectors of all others on its way.
 func (s *Manager) gathersKnowledge(p *Peer, now time.Time) bool {
 	if len(s.members) <= smallMesh || len(s.peers) == 1 || p.passOn || p.ID == s.hub {
 		return false
@@ -140,8 +141,9 @@ func (s *Manager) gathersKnowledge(p *Peer, now time.Time) bool {
 	return s.delayRoot(p, gatherTime/2+gatherTime*time.Duration(s.self[0])/256, now)
 }
 
-// lacksOnlyJournals reports whether nothing is queued for a direct member, and it has acknowledged everything except
-// the journals of databases.
+// lacksOnlyJournals reports whether nothing is queued for the peer, and it has acknowledged everything except the
+// journals of databases. It returns false for a guest, a store, and a peer that gets changes through the gateways of
+// sites.
 func (p *Peer) lacksOnlyJournals() bool {
 	for _, u := range p.unacked {
 		if _, role := appfiles.Of(u.path, appfiles.ByName); role != appfiles.Journal {
@@ -168,7 +170,8 @@ func (s *Manager) sendKnowledge(p *Peer, now time.Time, parts rootParts) {
 // SendRoot sends a peer the root at once, even if it is about to change.
 func (s *Manager) SendRoot(p *Peer) { s.Send(p, s.rootFor(p, nil)) }
 
-// rootFor is rootMessage for a peer, which may be a guest.
+// rootFor returns the Root message for p. A guest gets the root of the tree that it is shown, and no other member's
+// vector. equal lists the peers that have reported the same root to this node, if it collects their roots (hub.go).
 func (s *Manager) rootFor(p *Peer, equal []syncproto.RootID) *syncproto.Root {
 	m := s.rootMessage(equal)
 	if p.Guest {
@@ -189,8 +192,8 @@ func (s *Manager) rootMessage(equal []syncproto.RootID) *syncproto.Root {
 	return m
 }
 
-// compareLate calls CompareRoots once after this node has sent its root. If the roots differ, it first gives the peer
-// time to send a new one.
+// compareLate compares this node's root with p's, once after this node has sent its root or has called compareLater. If
+// the roots differ, it first gives the peer time to send a new one.
 func (s *Manager) compareLate(p *Peer, now time.Time) {
 	switch wait := s.answerIn(p, now); {
 	case p.sentRootAt.IsZero():
@@ -238,7 +241,7 @@ func (s *Manager) CompareRoots(p *Peer) {
 	}
 }
 
-// compareLater schedules compareLate, as if this node had just sent its root.
+// compareLater schedules a comparison of the two roots, after the delay that the peer gets to send a new one.
 func (p *Peer) compareLater() {
 	if p.sentRootAt.IsZero() {
 		p.sentRootAt = time.Now()

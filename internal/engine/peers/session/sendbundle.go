@@ -52,7 +52,8 @@ func (s *Manager) AnnounceBundle(dir string, paths []string, contents [][]byte, 
 	}
 }
 
-// AnnounceWithheld announces paths that the peers lack because Work.Withholds has held them back. paths must be sorted.
+// AnnounceWithheld announces paths that the peers lack because this node was not allowed to announce them earlier, as
+// during a join. paths must be sorted.
 func (s *Manager) AnnounceWithheld(paths []string) {
 	s.forward(nil, func(p *Peer) {
 		announce := bundling(s, p)
@@ -108,9 +109,9 @@ func (s *Manager) announceSubtree(p *Peer, top string) {
 	}
 }
 
-// addDirectory adds a directory and its small files to the round. The files that fit are bundled in the directory's
-// announcement. The others are announced one by one, or put at the head of the queue. It returns how many entries count
-// against maxRound.
+// addDirectory adds announcements for a directory and its small files to r. The files that fit are bundled in the
+// directory's announcement. The others are announced one by one, or put at the head of the queue. It returns how many
+// entries count against maxRound.
 func (r *announceRound) addDirectory(dir string) int {
 	s, p := r.s, r.p
 	files := s.tree.Bundle(dir)

@@ -10,10 +10,11 @@ import (
 // among later changes. When a run of them is at the head of the queue, the directory is announced again, with the run
 // as a further bundle.
 
-// minFurther is the fewest files for which a directory is announced again.
+// minFurther is the fewest files for which a large new directory is announced again, to carry them as another bundle.
 const minFurther = 8
 
-// announceFurther queues new files of one directory, in the order of their names.
+// announceFurther queues new files of one directory, in the order of their names, and marks them so that they may be
+// sent as additional bundles of that directory.
 func (a *outbox) announceFurther(paths []string) {
 	for _, path := range paths {
 		queued := len(a.out)
@@ -23,11 +24,12 @@ func (a *outbox) announceFurther(paths []string) {
 	}
 }
 
-// takesFurther reports whether further bundles are of use to a peer. One with a mount needs a state for each file.
+// takesFurther reports whether a peer may be sent more than one bundle for a large new directory. The store may not,
+// and neither may a peer that wants notices, because a mount needs a state for each file.
 func (p *Peer) takesFurther() bool { return !p.IsStore && !p.wantsNotices }
 
-// addFurther adds the run of files at the head of the queue to a round, and returns how many they are. It returns 0 if
-// the head is to be announced by itself.
+// addFurther announces the files at the head of the queue as an additional bundle of their directory, and returns how
+// many they are. It returns 0 if the head is to be announced by itself.
 func (r *announceRound) addFurther() int {
 	p := r.p
 	if !p.out[0].further || !p.takesFurther() {

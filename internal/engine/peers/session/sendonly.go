@@ -98,8 +98,9 @@ func (s *Manager) noteUntaken(p *Peer, found syncproto.Found) {
 	}
 }
 
-// Untaken lists for the user the paths at which peers have other versions, each path once. more is a lower bound
-// for the paths left out, since several peers may have the same ones.
+// Untaken lists for the user of a send-only node the paths at which peers have other versions, which this node does not
+// apply. Each path is listed once. more is a lower bound for the paths left out, since several peers may have the same
+// ones.
 func (s *Manager) Untaken() (out []control.UnappliedChange, more int) {
 	all, listed := 0, make(map[string]bool)
 	for _, id := range merkle.SortedNodes(s.peers) {
@@ -150,13 +151,13 @@ func (p *Peer) toAsk(found syncproto.Found) []string {
 	return ask
 }
 
-// catchUp checks whether this node has applied all that a send-only peer has. If so, it does what equal roots do for
-// another peer: see noteCaughtUp.
+// catchUp checks whether this node has applied all that a send-only peer has. If so, it records that this node has seen
+// the peer's changes, and advances the horizon, as equal roots do for another peer.
 func (s *Manager) catchUp(p *Peer) {
 	switch {
 	case !p.SendOnly || s.work.Changing():
 		return
-	case p.caughtUp == p.Root && s.Compares(p): // the peer's deletions count as seen only after a later commit
+	case p.caughtUp == p.Root && s.Compares(p): // the peer's deletions count as seen once the index is saved
 		s.AdvanceHorizon()
 		return
 	case p.caughtUp == p.Root || p.diff != nil || p.diffed.theirs != p.Root || p.askedSubtrees || len(p.lacking) > 0:

@@ -58,7 +58,7 @@ type Host interface {
 	Paused() error
 	// CheckRoom returns an error if admitting p would give the folder too many writers.
 	CheckRoom(p *Peer) error
-	// MemberArrival returns the join point for a member that is admitted now.
+	// MemberArrival returns the point in the folder's history at which a member that is admitted now joins.
 	MemberArrival() members.JoinPoint
 	// Joining is called before a session with a member or a guest begins. An error refuses it.
 	Joining(p *Peer, h *syncproto.Hello) error
@@ -83,7 +83,8 @@ type Host interface {
 type Work interface {
 	// Changing reports whether the tree or the disk is about to change without further input.
 	Changing() bool
-	// Unsettled is like Changing, but is also true while directories wait for a decision about their deletion.
+	// Unsettled reports whether the tree or the disk is about to change without further input, or directories wait for
+	// a decision about their deletion.
 	Unsettled() bool
 	// Reading reports whether local changes are being read or published.
 	Reading() bool
@@ -104,7 +105,8 @@ type Work interface {
 	Hides(path string) bool
 	// IsCopy reports whether another directory has the small file e under the same name.
 	IsCopy(path string, e *merkle.Entry) bool
-	// DatabaseDigest returns the value of syncproto.Announcement.Database for the version e of path.
+	// DatabaseDigest returns, for the version e of a database's file, the hash by which a peer can tell that it has all
+	// versions of the database and its journals: see syncproto.Announcement.Database.
 	DatabaseDigest(path string, e *merkle.Entry) merkle.Hash
 	// Receiving reports whether a version that p has announced is not applied yet.
 	Receiving(p *Peer) bool
@@ -204,17 +206,22 @@ type Manager struct {
 	guests    guests
 	membership
 
-	audience   *syncproto.Audience // this node's audience; nil: it has never had more than smallMesh peers
-	hub        merkle.NodeID       // this node's hub, which may be itself; zero: it has none
-	serial     uint64              // counts the different roots that were sent while this node had a hub
-	serialRoot merkle.Hash         // the last of those roots
+	// audience lists the nodes to which this node announces directly (forward.go). It is nil if this node has never had
+	// more than smallMesh peers.
+	audience *syncproto.Audience
+	// hub is the node that collects this node's roots in a large cluster (hub.go). It may be this node, and is zero if
+	// there is none.
+	hub        merkle.NodeID
+	serial     uint64      // counts the different roots that were sent while this node had a hub
+	serialRoot merkle.Hash // the last of those roots
 
 	unread    atomic.Bool  // this node is new, and has yet to read its folder
 	receives  atomic.Bool  // see HasReceiver
 	sentBytes atomic.Int64 // bytes written to the block streams that peers opened
 	past      traffic      // the traffic of the sessions that have ended
 
-	expiresLater merkle.Component // see ExpireLater
+	// expiresLater is an operation past which this run does not raise the horizon: see ExpireLater.
+	expiresLater merkle.Component
 }
 
 // New returns a Manager without sessions. Call LoadMembers next.

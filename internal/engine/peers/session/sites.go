@@ -30,15 +30,18 @@ const (
 	electionDelay = 2 * time.Second // the wait after the start, or for a better candidate
 	takeoverDelay = 5 * time.Second // how long a node must be better connected than the gateway to replace it
 
-	// A node announces to an indirect peer after announceAfter, and a millisecond later for each path.
+	// announceAfter is how long announcements are delayed for a peer in another site that should get them through the
+	// gateways. Each queued path adds a millisecond.
 	announceAfter = 3 * time.Second
-	// A node asks an indirect peer for the difference when nothing has changed for askAfter.
+	// askAfter is how long nothing must have changed before a node compares its tree with that of a peer in another
+	// site, whose changes should have come through the gateways.
 	askAfter = 10 * time.Second
 
 	nearSite = 8 // the unit of distance in milliseconds; all shorter round trips count as equal
 )
 
-// siteState is this node's role in its site. It is unused if this node has no site.
+// siteState says whether this node is the gateway of its site, through which changes travel to other sites, or is about
+// to become it. It is unused if this node has no site.
 type siteState struct {
 	rank           syncproto.Site // this node's rank, as last sent to the peers
 	candidateSince time.Time      // when this node became a candidate for gateway; zero: it is none
@@ -54,7 +57,8 @@ type route struct {
 	heldSince time.Time // since when announcements are held back; zero: none are
 }
 
-// outranks reports whether node a with rank s is a better gateway than node b with rank t. The larger ID breaks a tie.
+// outranks reports whether node a with rank s is better suited than node b with rank t to carry its site's changes to
+// other sites. The larger ID breaks a tie.
 func outranks(a merkle.NodeID, s syncproto.Site, b merkle.NodeID, t syncproto.Site) bool {
 	return cmp.Or(compareRanks(s, t), compareIDs(a, b)) > 0
 }
@@ -65,8 +69,8 @@ func compareRanks(s, t syncproto.Site) int {
 	return cmp.Or(cmp.Compare(s.Sites, t.Sites), cmp.Compare(s.Nodes, t.Nodes), cmp.Compare(t.Away, s.Away))
 }
 
-// ElectGateway decides whether this node is the gateway of its site, and with which peers it exchanges changes
-// directly.
+// ElectGateway decides whether this node is the gateway of its site, the node through which changes travel to and from
+// other sites, and with which peers it exchanges changes directly.
 func (s *Manager) ElectGateway(now time.Time) {
 	if s.o.Site == "" {
 		return
@@ -86,10 +90,11 @@ func (s *Manager) ElectGateway(now time.Time) {
 	}
 }
 
-// reelect makes ElectGateway decide again in this turn.
+// reelect makes ElectGateway decide again in this turn whether this node carries its site's changes to other sites.
 func (s *Manager) reelect() { s.sites.elected = time.Time{} }
 
-// sendRank sends this node's rank to a peer that has a site.
+// sendRank tells a peer that has a site how well this node is connected with other sites, and whether it is its site's
+// gateway to them.
 func (s *Manager) sendRank(p *Peer) {
 	if s.o.Site != "" && p.Site != "" {
 		own := s.sites.rank
@@ -127,8 +132,9 @@ func (s *Manager) rankNow() syncproto.Site {
 	return own
 }
 
-// shouldBeGateway reports whether this node, with the rank own, is to be the gateway of its site. A gateway keeps its
-// role until a node that outranks it has become a gateway too.
+// shouldBeGateway reports whether this node is to be the gateway of its site, through which changes travel to other
+// sites. own says how well it is connected with them. A gateway keeps its role until a better suited node has become a
+// gateway too.
 func (s *Manager) shouldBeGateway(own syncproto.Site, now time.Time) bool {
 	var outranked bool             // another node of the site outranks this one
 	var hasGateway, overruled bool // another node is a gateway; such a node outranks this one

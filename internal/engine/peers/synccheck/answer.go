@@ -18,7 +18,8 @@ const (
 
 var errBusy = errors.New("it is answering too many other waits")
 
-// Answer answers a barrier that has Confirm set.
+// Answer handles a peer's question whether it has all of this node's changes at and below m.Path, which is a barrier
+// with Confirm set. It replies once the peer has them, or with what is missing after answerTime at the latest.
 func (c *Caller) Answer(p *session.Peer, m *syncproto.Barrier) {
 	if c.answering[p] == maxAnswering {
 		c.reply(p, m.ID, errBusy)

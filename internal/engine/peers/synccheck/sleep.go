@@ -13,7 +13,8 @@ import (
 // seconds. A stalled process or a clock that is set forward looks the same, and costs one question to each peer.
 const sleepGap = 6 * time.Second
 
-// DetectSleep notices that the machine has slept, and then asks all peers. Call it in each turn, and before Checking.
+// DetectSleep notices that the machine has slept, and then sends each peer a barrier to find out whether its session is
+// still alive. Call it in each turn, and before Checking.
 func (c *Caller) DetectSleep(now time.Time) {
 	gap := max(now.Sub(c.awake), now.Round(0).Sub(c.awake.Round(0))) // the monotonic clock may stop during a sleep
 	if !c.awake.IsZero() && gap > sleepGap {

@@ -36,7 +36,8 @@ type Host interface {
 	AwaitTaken(ctx context.Context, p *session.Peer, path string) error
 }
 
-// A Caller asks and answers for one replica. It belongs to the replica's loop.
+// A Caller asks the peers of one replica whether it has all their changes, and answers the same question from them. It
+// belongs to the replica's loop.
 type Caller struct {
 	loop     *loop.Loop
 	sessions *session.Manager
@@ -57,7 +58,8 @@ func New(l *loop.Loop, sessions *session.Manager, host Host) *Caller {
 	}
 }
 
-// A Call asks each peer one question, and repeats it until that peer confirms. If a peer reconnects, it is asked again.
+// A Call asks each peer to confirm that this node has its changes (ForChanges), or only that it still answers
+// (ForAnswer). It repeats the question until that peer confirms. If a peer reconnects, it is asked again.
 type Call struct {
 	caller    *Caller
 	ask       syncproto.Barrier
@@ -101,7 +103,8 @@ func (call *Call) End() {
 	}
 }
 
-// Missing is MissingFrom for all connected peers that have a folder. It names the first that has not confirmed.
+// Missing returns an error that names the first connected peer with a folder that has not confirmed the call, and why,
+// or nil if all have. It asks the peers for which that is due.
 func (call *Call) Missing() (first error) {
 	peers := call.caller.sessions.Peers()
 	for _, id := range merkle.SortedNodes(peers) {

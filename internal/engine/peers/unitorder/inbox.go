@@ -74,16 +74,22 @@ type arrivals struct {
 	byRank   [appfiles.DeleteData + 1]list.List // of *Item, the oldest first
 	unproven map[*Item]bool
 	proven   [appfiles.DeleteData + 1]map[*Item]bool
-	parked   map[waitGroup]map[*Item]bool // the proven items that wait
+	// parked has the items whose peers have announced all of the unit, and that wait only for other versions to be
+	// applied first.
+	parked map[waitGroup]map[*Item]bool
 
-	question Question                         // nil: none is open
-	asking   [appfiles.DeleteData + 1][]*Item // the items that the open question is to prove
+	question Question // nil: none is open
+	// asking has, by rank, the items for which the open question asks whether their peers have announced all of the
+	// unit.
+	asking [appfiles.DeleteData + 1][]*Item
 }
 
-// A waitGroup is shared by items that wait for the same others.
+// A waitGroup identifies the incoming versions of a unit that wait for the same earlier versions: they have the same
+// rank, and the same answer of their peers covers them.
 type waitGroup struct {
-	rank  appfiles.Rank
-	proof sequence // when the answer came
+	rank appfiles.Rank
+	// proof is when the peer confirmed that it has announced all of the unit, or zero if it has not.
+	proof sequence
 }
 
 // An Item is the entry of one version in an Inbox. A nil Item stands for a version that needs no ordering.
@@ -145,14 +151,15 @@ func (it *Item) Remove(applied bool) {
 }
 
 // handOver is called when the item is dropped without being applied. The items that wait for it then wait for the next
-// version of its path. If there is no suitable one, they lose their proofs.
+// version of its path. If there is no suitable one, their peers must confirm again that they have announced all of the
+// unit.
 func (it *Item) handOver() {
 	a, later := it.of, it.successor()
 	switch {
 	case a.Kind == appfiles.SQLite && later != nil && later.proof == it.proof:
 	case a.Kind == appfiles.SQLite && it.Proven():
 		a.invalidate(appfiles.Unordered)
-	case a.Kind == appfiles.SQLite: // the proven versions do not need it
+	case a.Kind == appfiles.SQLite: // the set of versions that is confirmed as complete does not include it
 		clear(a.asking[:])
 	case later != nil && later.rank == it.rank:
 		later.came = it.came
@@ -171,16 +178,20 @@ func (it *Item) successor() *Item {
 	return nil
 }
 
-// Unproven reports whether the version waits for its peer's answer.
+// Unproven reports whether the version waits for its peer to confirm that it has announced all that it has of the
+// repository or database.
 func (it *Item) Unproven() bool { return it != nil && it.of.unproven[it] }
 
-// Proven reports whether the version has that answer. It can then be applied even if its peer has gone.
+// Proven reports whether all versions of the repository or database that this version may need are known to be
+// announced. It can then be applied even if its peer has gone.
 func (it *Item) Proven() bool { return it != nil && it.proof != 0 }
 
-// Invalidated reports whether the version has once lost its proof.
+// Invalidated reports whether the version has ever had to wait for a new confirmation that its unit is completely
+// announced, as when a version that it may need was dropped.
 func (it *Item) Invalidated() bool { return it.invalidated }
 
-// Needed reports whether the version is data, and versions of a higher rank are on their way in.
+// Needed reports whether the version writes data, such as a git object, while versions that must follow the data, such
+// as refs, are on their way in.
 func (it *Item) Needed() bool {
 	for rank := appfiles.WritePointer; rank <= appfiles.DeleteData; rank++ {
 		if it.of.byRank[rank].Len() > 0 {
@@ -190,7 +201,8 @@ func (it *Item) Needed() bool {
 	return false
 }
 
-// Waits reports whether it is not the version's turn yet.
+// Waits reports whether the version must not be applied yet, because other versions of its repository or database have
+// to come first, or may still be announced.
 func (it *Item) Waits() bool { return it.Unproven() || it.Awaited() != nil }
 
 // Awaited returns a version that has to come first, or nil.
@@ -204,14 +216,15 @@ func (it *Item) Awaited() Version {
 	return nil
 }
 
-// before returns an item that the items of the group t have to wait for, or nil.
+// before returns a version that has to be applied before the items with the rank and the confirmation time in t, or
+// nil.
 func (a *arrivals) before(t waitGroup) *Item {
 	for rank := appfiles.WriteData; rank < t.rank; rank++ {
 		if oldest := a.byRank[rank].Front(); oldest != nil && oldest.Value.(*Item).came < t.proof {
 			return oldest.Value.(*Item)
 		}
 	}
-	if t.rank == appfiles.WriteData { // of a database
+	if t.rank == appfiles.WriteData { // a database waits for the contents of its journals
 		for journal := range a.proven[appfiles.WritePointer] {
 			if !journal.ready && journal.version.AwaitsContent() {
 				return journal
@@ -227,7 +240,7 @@ func (it *Item) Stays() bool {
 	switch {
 	case it == nil:
 		return false
-	case it.of.Kind == appfiles.SQLite: // the versions with one proof belong together
+	case it.of.Kind == appfiles.SQLite: // the versions that one answer has confirmed belong together
 		next := it.successor()
 		return it.Proven() && (next == nil || !next.Proven())
 	}
@@ -275,8 +288,9 @@ func (a *arrivals) breakCycles() {
 	}
 }
 
-// awaitsNextSet reports whether a database has unproven versions, while a proven one is stuck or waits for them. A
-// database gets one proof at a time, so that would be a deadlock, and all its versions need a new proof together.
+// awaitsNextSet reports whether a newer set of a database's versions has arrived, while a version of the set that its
+// peer has confirmed as complete is stuck or waits for the newer set. Only one set is confirmed at a time, so that
+// would be a deadlock, and all versions need a new confirmation together.
 func (a *arrivals) awaitsNextSet() bool {
 	if a.Kind != appfiles.SQLite || len(a.unproven) == 0 {
 		return false
@@ -291,7 +305,8 @@ func (a *arrivals) awaitsNextSet() bool {
 	return false
 }
 
-// Advance asks for proofs, and resumes the versions that can go on. Call it in each turn, when no version is runnable.
+// Advance asks peers to confirm that they have announced all of the repositories and databases with incoming versions,
+// and resumes the versions that can go on. Call it in each turn, when no version is runnable.
 func (b *Inbox) Advance() {
 	for u, a := range b.units {
 		b.poll(a)

@@ -46,7 +46,8 @@ const maxWait = 10 * time.Second
 type Outbox struct {
 	tree    *merkle.Tree
 	changes Changes
-	next    *unpublishedFiles // the next census; nil if no change waits for one
+	// next is the list of unpublished files that is to be made next. It is nil if no change waits for one.
+	next    *unpublishedFiles
 	finding bool
 }
 
@@ -55,9 +56,10 @@ func NewOutbox(tree *merkle.Tree, changes Changes) *Outbox {
 	return &Outbox{tree: tree, changes: changes}
 }
 
-// An unpublishedFiles is one census: the unpublished files of all repositories, by repository and rank.
+// An unpublishedFiles lists the files of all repositories that were unpublished at one moment, by repository and rank.
+// Such a list is called a census.
 type unpublishedFiles struct {
-	writes map[group][]write // nil until the census is taken
+	writes map[group][]write // nil until the files have been listed
 }
 
 type group struct {
@@ -110,7 +112,8 @@ func (o *Outbox) AwaitsWrites(t *Ticket, u appfiles.Unit, rank appfiles.Rank, no
 	return false
 }
 
-// awaitCensus makes a change wait for the next census, unless it has one. It returns true.
+// awaitCensus makes a change wait for the next listing of the repositories' unpublished files, unless it waits for one
+// already. It returns true.
 func (o *Outbox) awaitCensus(t *Ticket) bool {
 	if t.census == nil {
 		if o.next == nil {
@@ -121,7 +124,8 @@ func (o *Outbox) awaitCensus(t *Ticket) bool {
 	return true
 }
 
-// firstUnpublished returns a file of a census that has not entered the tree, or "".
+// firstUnpublished returns a file that c lists for the repository and rank g, and that has not entered the tree yet,
+// with its state. It returns "" if there is none.
 func (o *Outbox) firstUnpublished(c *unpublishedFiles, g group) (string, State) {
 	for ; len(c.writes[g]) > 0; c.writes[g] = c.writes[g][1:] {
 		w := c.writes[g][0]
@@ -133,7 +137,8 @@ func (o *Outbox) firstUnpublished(c *unpublishedFiles, g group) (string, State) 
 	return "", Settled
 }
 
-// ListUnpublished begins the census that changes wait for. Call it in each turn.
+// ListUnpublished begins to list the unpublished files of all repositories, if a change waits to learn which of them
+// must be published before it. Call it in each turn.
 func (o *Outbox) ListUnpublished() {
 	if o.next == nil || o.finding {
 		return

@@ -7,16 +7,19 @@ import (
 	"resonate/pkg/appfiles"
 )
 
-// This file gets the proofs for incoming versions, with one open question for each unit, and revokes them. inbox.go
-// describes the whole.
+// This file asks peers to confirm that they have announced all that they have of a repository or database, with one
+// open question for each. An incoming version with that confirmation is proven. The file also revokes the confirmation
+// when a version that it covers is dropped. inbox.go describes the whole.
 
-// needsQuestion reports whether peers should be asked now. A database takes one set of versions at a time.
+// needsQuestion reports whether peers should now be asked to confirm that they have announced all of the unit. A
+// database takes one set of versions at a time.
 func (a *arrivals) needsQuestion() bool {
 	anyProven := slices.ContainsFunc(a.proven[:], func(items map[*Item]bool) bool { return len(items) > 0 })
 	return a.question == nil && len(a.unproven) > 0 && (a.Kind != appfiles.SQLite || !anyProven)
 }
 
-// begin asks the peers of the unproven items.
+// begin asks the peers that have sent versions of the unit a to confirm that they have announced all of it, for the
+// versions that lack that confirmation.
 func (b *Inbox) begin(a *arrivals) {
 	q := b.ask(a.Unit)
 	for it := range a.unproven {
@@ -31,7 +34,8 @@ func (b *Inbox) begin(a *arrivals) {
 	}
 }
 
-// poll proves the items of a question that was answered.
+// poll checks whether the peers have confirmed that they have announced all of the unit a. If so, it resumes the
+// versions that waited for that.
 func (b *Inbox) poll(a *arrivals) {
 	if a.question == nil {
 		return
@@ -58,7 +62,8 @@ func (b *Inbox) poll(a *arrivals) {
 	}
 }
 
-// Prove gives a proof to the items of one database whose versions are known to belong together. Some may be nil.
+// Prove records that the items are a complete set of versions of one database, so that they need no confirmation from
+// their peer. Some may be nil.
 func Prove(items []*Item) {
 	items = slices.DeleteFunc(items, func(it *Item) bool { return !it.Unproven() })
 	if len(items) > 0 {
@@ -78,8 +83,8 @@ func (a *arrivals) prove(it *Item) {
 	it.version.Resume()
 }
 
-// invalidate revokes the proofs of all items with a rank greater than above, and excludes those ranks from the open
-// question.
+// invalidate makes all items with a rank greater than above wait for a new confirmation that their peers have announced
+// all of the unit. The answer to a question that is already open does not count for those ranks.
 func (a *arrivals) invalidate(above appfiles.Rank) {
 	for rank := above + 1; rank <= appfiles.DeleteData; rank++ {
 		for it := range a.proven[rank] {
@@ -91,7 +96,8 @@ func (a *arrivals) invalidate(above appfiles.Rank) {
 	}
 }
 
-// Invalidate voids the proofs of the repository that contains path: data that they cover is going to be added late.
+// Invalidate makes the incoming refs and deletions of the repository that contains path wait for a new confirmation
+// that all of it is announced, because data that they may need is going to be added late.
 func (b *Inbox) Invalidate(path string) {
 	u, _ := appfiles.InRepository(path)
 	if a := b.units[u]; a != nil {
