@@ -49,7 +49,7 @@ func (s *Store) Check(ctx context.Context, progress func(done, total int64)) (Re
 }
 
 // A check is the state of one call of Check. It can be interrupted to upload this machine's changes. It then runs
-// again, and skips the objects in done.
+// again, and skips the objects that it has already read.
 type check struct {
 	s        *Store
 	report   *Report
@@ -142,7 +142,7 @@ func (c *check) note(ctx context.Context, name format.Name, err error, count *in
 		return err
 	case errors.Is(err, backend.ErrMissing):
 		_, newest, err := listHeads(ctx, c.s.o.Backend)
-		if err != nil || newest[name.Node].Number > c.s.newest[name.Node].Number { // it is replaced
+		if err != nil || newest[name.Node].Number > c.s.newest[name.Node].Number { // its writer has a newer head
 			return err
 		}
 	}

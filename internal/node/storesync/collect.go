@@ -28,13 +28,14 @@ import (
 // smallPack is the number of bytes of blocks below which a pack is worth merging with others.
 const smallPack = 1 << 20
 
-// knowsAllHeads reports whether the latest head of every writer is present, readable and accepted. Otherwise it is
-// unknown which blocks are needed, and no collection may delete any.
+// knowsAllHeads reports whether the latest head of every machine is in the store, readable, and signed by a member.
+// Otherwise it is unknown which blocks are needed, and garbage collection must not delete any.
 func (s *Store) knowsAllHeads() bool {
 	return len(s.broken) == 0 && len(s.strangers) == 0 && len(s.older()) == 0 && !s.mustReplace()
 }
 
-// needed returns the keys of the blocks that some head's tree needs, and whether they are all offered.
+// needed returns the keys of the blocks that the files in some machine's head need, and whether each of them is in a
+// usable pack.
 func (s *Store) needed() (keys map[merkle.Hash]bool, complete bool) {
 	keys, complete = make(map[merkle.Hash]bool), true
 	need := func(e *merkle.Entry) {
@@ -59,11 +60,11 @@ func (s *Store) needed() (keys map[merkle.Hash]bool, complete bool) {
 	return keys, complete
 }
 
-// needs has the keys of the blocks that a collection keeps.
+// needs has the keys of the blocks that garbage collection must keep in the store.
 type needs struct {
 	trees    map[merkle.Hash]bool
 	history  map[merkle.Hash]bool // the blocks that only earlier versions need
-	complete bool                 // each block of both sets is offered by some head
+	complete bool                 // each block of both sets is in a usable pack
 	choice   *storehistory.Choice
 	evicted  map[merkle.Hash]bool // blocks to drop from a full store: see evict.go
 }
@@ -84,8 +85,8 @@ func (s *Store) needs() (n needs) {
 	return n
 }
 
-// collect runs the daily collection. It uploads again what the store has lost, deletes the objects that no head refers
-// to, and withdraws the packs that are not worth keeping. sweep deletes the withdrawn packs.
+// collect runs the daily garbage collection. It uploads again what the store has lost, deletes the objects that no head
+// refers to, and marks the packs that are not worth keeping. sweep deletes those packs later.
 func (s *Store) collect(ctx context.Context) error {
 	defer s.begin(collecting, 0)()
 	s.local.Collected = time.Now().Add(-(collectPolls - recollectPolls) * s.o.Poll) // in case it fails
@@ -118,8 +119,8 @@ func (s *Store) collect(ctx context.Context) error {
 }
 
 // deleteOrphans deletes the objects of this machine and of removed machines that nothing refers to, and their
-// unfinished temporary objects. No head lists the blocks of an orphaned pack, so it is deleted only if complete says
-// that all needed blocks are offered elsewhere.
+// unfinished temporary objects. It is unknown which blocks an unlisted pack has, so it is deleted only if complete says
+// that all needed blocks are in other packs.
 func (s *Store) deleteOrphans(ctx context.Context, objects []backend.Object, complete bool) error {
 	adopted := s.adopted()
 	for _, o := range objects {
@@ -155,8 +156,8 @@ func (s *Store) inUse(p *pack, needed map[merkle.Hash]bool) (positions []int, by
 	return positions, bytes
 }
 
-// sortPacks returns this machine's packs that are unused, and those that are worth copying: they are small, less than
-// half used, or have evicted blocks.
+// sortPacks returns this machine's packs that are unused, and those whose used blocks are worth copying to new packs:
+// they are small, less than half used, or have blocks that must go because the store is full.
 func (s *Store) sortPacks(n needs) (unused, sparse []*pack) {
 	var small, smallHistory []*pack
 	isEvicted := func(b merkle.Block) bool { key := keyOf(b); return n.evicted[key] && !n.has(key) }
@@ -184,8 +185,9 @@ func (s *Store) sortPacks(n needs) (unused, sparse []*pack) {
 	return unused, sparse
 }
 
-// repack withdraws the packs that are unused, and the sparse ones once their used blocks are in new packs. The history
-// gets packs of its own, which a full store can delete, and a new machine need not download.
+// repack marks this machine's unused packs for deletion. It does the same with small or sparsely used ones, after
+// copying their used blocks to new packs. The history gets packs of its own, which a full store can delete, and a new
+// machine need not download.
 func (s *Store) repack(ctx context.Context, n needs) error {
 	unused, sparse := s.sortPacks(n)
 	defer s.reindex()
@@ -202,8 +204,9 @@ func (s *Store) repack(ctx context.Context, n needs) error {
 	return nil
 }
 
-// copyNeeded calls copyUsed for the blocks of the trees, and then for those of the history. If the store is full, it
-// deletes the copies that it has made, and returns no packs.
+// copyNeeded copies the needed blocks of packs into new packs, first those of current files and then those of the
+// history. It returns the old packs that are no longer needed. If the store is full, it deletes the copies that it has
+// made, and returns no packs.
 func (s *Store) copyNeeded(ctx context.Context, packs []*pack, n needs) ([]*pack, error) {
 	before := maps.Clone(s.local.loose)
 	copied, err := s.copyUsed(ctx, packs, n.trees)
@@ -255,12 +258,13 @@ func (s *Store) copyUsed(ctx context.Context, packs []*pack, needed map[merkle.H
 // deletePack deletes one of this machine's packs. The caller updates the index.
 func (s *Store) deletePack(ctx context.Context, p *pack) error {
 	delete(s.withdrawn, p.name.ID)
-	s.local.dropLoose(p.name.ID) // first: if the answer is lost, the pack must not be offered again
+	s.local.dropLoose(p.name.ID) // first: if the answer is lost, no head may list the pack again
 	return s.o.Backend.Delete(ctx, p.name.String())
 }
 
-// sweep writes a head without the withdrawn packs, and lists the heads. It then deletes each pack, or offers it again
-// if a tree or the history needs a block that only this pack has.
+// sweep finishes the deletion of the packs that garbage collection has marked. It writes a head without them, and reads
+// the other machines' new heads. It then deletes each pack, or lists it in its head again if a current file or the
+// history needs a block that only this pack has.
 func (s *Store) sweep(ctx context.Context) error {
 	if err := s.giveRoom(ctx); err != nil {
 		return err

@@ -32,13 +32,14 @@ func (s *Store) noteDamage(u *unreadable) {
 		s.failed[u.name] = u.err
 	}
 	if !s.damaged[u.name] && u.name.Node == s.self {
-		s.local.Collected = time.Time{} // so that the head soon stops offering it
+		s.local.Collected = time.Time{} // collect garbage soon, so that the head stops listing the object
 	}
 	s.damaged[u.name] = true
 }
 
 // survey lists and returns all objects of the store. It records as damaged the packs that are missing or have the wrong
-// size, and the missing segments of this machine and of retired ones.
+// size. It does the same with missing segments, if they belong to this machine, or to a removed one after which the
+// user has run "store resume".
 func (s *Store) survey(ctx context.Context) ([]backend.Object, error) {
 	objects, err := s.o.Backend.List(ctx, "")
 	if err != nil {

@@ -8,16 +8,18 @@ import (
 )
 
 // Each play needs two facts about a whole tree: which of its tombstones have expired, and whether the replica has a
-// content at any path. This file caches both in a view, and updates them with each record, so that a play need not walk
-// the tree. replay.go uses them.
+// content at any path. This file caches both with the decoded snapshot (a view), and updates them with each entry that
+// is read, so that a play need not walk the tree. replay.go uses them.
 
-// An expiry caches the paths of the tombstones of a view that all members have seen, according to a horizon.
+// An expiry caches the paths of the tombstones in one machine's snapshot that all members have seen, according to a
+// horizon.
 type expiry struct {
 	horizon merkle.Vector
 	paths   map[string]bool // nil: no play has asked yet
 }
 
-// at returns the tombstones of the view's tree that are at or below horizon, the stamps that all members have seen.
+// at returns the paths of the tombstones in tree that are at or below horizon, the stamps that all members have seen.
+// tree must be the one that x caches.
 func (x *expiry) at(tree *merkle.Tree, horizon merkle.Vector) []string {
 	if x.paths == nil || !x.horizon.Equal(horizon) {
 		x.horizon, x.paths = horizon, make(map[string]bool)
@@ -57,8 +59,9 @@ func (c contentCounts) add(e *merkle.Entry, n int32) {
 	}
 }
 
-// contentsOf returns a test for whether a tree has a content at any path. It counts the contents of v once, and then
-// looks only at where the tree differs from v. No play may have changed v.
+// contentsOf returns a test for whether a tree has a content at any path. It counts the contents of the snapshot v
+// once, and then looks only at where the tree differs from v. It must not be called while a play has hidden or replaced
+// entries of v.
 func (v *view) contentsOf(tree *merkle.Tree) func(merkle.Hash) bool {
 	if v.contents == nil {
 		v.contents = make(contentCounts)
@@ -74,8 +77,8 @@ func (v *view) contentsOf(tree *merkle.Tree) func(merkle.Hash) bool {
 	return func(content merkle.Hash) bool { return stored[content]+since[content] > 0 }
 }
 
-// releaseContents frees the counts of contentsOf in all views. It keeps them while some view has not been played, or
-// has needed them in its last play.
+// releaseContents frees the snapshots' cached counts of how many files have each content. It keeps them while some
+// snapshot has not been played, or has needed them in its last play.
 func releaseContents(views map[merkle.NodeID]*view) {
 	for _, v := range views {
 		if v.lacked || !v.tried {

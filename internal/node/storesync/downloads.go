@@ -33,7 +33,7 @@ type downloads struct {
 
 	mu       sync.Mutex
 	fetched  []*fetchedPack // ordered from the least to the most recently used
-	good     []format.Name  // read and verified since takeGood
+	good     []format.Name  // the packs that were verified since the last call of takeGood
 	expected map[expectation]bool
 }
 
@@ -44,7 +44,7 @@ type expectation struct {
 	bytes int64
 }
 
-// A fetchedPack is the blocks of a pack, in a file.
+// A fetchedPack is a pack in the download cache. Its decrypted blocks are in a temporary file.
 type fetchedPack struct {
 	name    format.Name
 	ready   chan struct{} // closed when the download has ended
@@ -59,7 +59,7 @@ func newDownloads(ctx context.Context, r reader) *downloads {
 	return d
 }
 
-// beginDownloads creates s.downloads, unless it exists.
+// beginDownloads creates the cache of downloaded packs, unless it exists.
 func (s *Store) beginDownloads(ctx context.Context) {
 	if s.downloads == nil {
 		s.downloads = newDownloads(ctx, s.reader())
@@ -67,7 +67,7 @@ func (s *Store) beginDownloads(ctx context.Context) {
 	}
 }
 
-// endDownloads drops s.downloads. No head may be in the middle of being presented to the replica.
+// endDownloads cancels the running downloads, and removes the cache of downloaded packs. No play may be running.
 func (s *Store) endDownloads() {
 	if s.downloads != nil {
 		s.downloads.close()
@@ -179,7 +179,8 @@ func (d *downloads) takeGood() (good []format.Name) {
 	return good
 }
 
-// expect records e, and reports whether it is new.
+// expect records that an announcement is counted in the total of the download, and reports whether it was not counted
+// before.
 func (d *downloads) expect(e expectation) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -15,9 +15,10 @@ import (
 // its pack with current files, or be in another machine's pack. This file then marks its blocks as evicted, and the
 // next collection of the pack's writer frees them.
 
-// askForRoom evicts about need bytes of the history. kept has the blocks that must stay. If evicted blocks are in other
-// machines' packs, it writes a head that tells them how large the history may be. It sends that limit instead of need,
-// because the limit stays valid after a machine has acted on it.
+// askForRoom drops about need bytes of earlier versions from a full store, by marking their blocks for the next garbage
+// collection. kept has the blocks that must stay. If marked blocks are in other machines' packs, it writes a head that
+// tells them how large the history may be. It sends that limit instead of need, because the limit stays valid after a
+// machine has acted on it.
 func (s *Store) askForRoom(ctx context.Context, kept map[merkle.Hash]bool, need int64) error {
 	choice := storehistory.NewChoice(s.earlierVersions(), time.Time{}, isAmong(kept))
 	_, size := choice.Size()
@@ -33,8 +34,9 @@ func (s *Store) askForRoom(ctx context.Context, kept map[merkle.Hash]bool, need 
 	return s.refresh(ctx)
 }
 
-// giveRoom runs a collection if a new head asks for room that this machine can make. The request covers only the
-// versions from before that head, since its writer may never return to withdraw it.
+// giveRoom collects garbage if another machine's new head asks for a smaller history because the store is full, and
+// this machine's packs have blocks that can go. The request covers only the versions from before that head, since its
+// writer may never return to cancel it.
 func (s *Store) giveRoom(ctx context.Context) error {
 	for _, node := range merkle.SortedNodes(s.views) {
 		h := s.views[node].head
@@ -55,8 +57,9 @@ func (s *Store) giveRoom(ctx context.Context) error {
 	return nil
 }
 
-// evict limits a history to some bytes, and saves the keys of the blocks that this frees. It reports whether any are in
-// this machine's packs, and in those of others.
+// evict limits the earlier versions in choice to room bytes. It reports whether any of the blocks that this frees are
+// in this machine's packs, and in those of others. In the first case it saves their keys for the next garbage
+// collection.
 func (s *Store) evict(choice *storehistory.Choice, kept map[merkle.Hash]bool, room int64) (mine, others bool, err error) {
 	keys := keysOf(choice.Limit(room, time.Now()), kept)
 	left, own := keysOf(choice.Kept, kept), s.offered()
@@ -72,7 +75,8 @@ func (s *Store) evict(choice *storehistory.Choice, kept map[merkle.Hash]bool, ro
 	return mine, others, err
 }
 
-// evicted returns what evict has saved. Without the file, the versions only stay longer.
+// evicted returns the saved keys of the blocks that are to be dropped from a full store. If their file is lost, the
+// earlier versions only stay longer.
 func (l *local) evicted() map[merkle.Hash]bool {
 	keys := make(map[merkle.Hash]bool)
 	for data, _ := statefile.Evicted.Read(l.dir); len(data) >= merkle.HashSize; data = data[merkle.HashSize:] {

@@ -20,10 +20,10 @@ type standIns struct {
 	lists   map[merkle.Hash]merkle.BlockList
 }
 
-// nextStandIns returns the stand-ins for the next head: the last completely stored versions of the paths whose new
-// contents are not in the store. changed are the paths that differ from the last head, and due the files that are not
-// uploaded yet. Until the upload is finished, deleted paths get stand-ins too, because the files may have been moved to
-// names that are not uploaded yet.
+// nextStandIns returns the fallback versions for the next head: the last completely stored versions of the paths whose
+// new contents are not in the store. changed are the paths that differ from the last head, and due the files that are
+// not uploaded yet. Until the upload is finished, deleted paths get fallback versions too, because the files may have
+// been moved to names that are not uploaded yet.
 func (s *Store) nextStandIns(changed, due []string, finished bool) standIns {
 	own, incomplete := s.own(), make(map[appfiles.Unit]bool)
 	for _, path := range due {
@@ -84,8 +84,8 @@ func (r reader) standIns(ctx context.Context, h *format.Head) (standIns, error) 
 	return all, nil
 }
 
-// standIn replaces the versions that the replica does not have yet by the last completely stored ones, until restore is
-// called.
+// standIn edits the tree that a play shows. Where the head's upload is incomplete and the replica lacks the new
+// version, it puts the last completely stored version in its place. restore undoes that.
 func (p *replay) standIn(all standIns) {
 	for _, path := range slices.Sorted(maps.Keys(all.entries)) { // a directory before its contents
 		now, earlier := p.tree.Get(path), all.entries[path]

@@ -27,11 +27,11 @@ type feed struct {
 	mu      sync.Mutex
 	queue   []syncproto.Announcement // without their contents
 	queued  map[string]bool          // the paths in queue, including the bundled files
-	unacked map[uint64]int64         // bytes, by sequence number
+	unacked map[uint64]int64         // the bytes of contents in each unacknowledged announcement, by number
 	bytes   int64                    // the sum of unacked
 
 	lastOf   map[string]uint64 // by git directory: the last of its announcements that is not sent yet
-	barriers map[uint64]uint64 // by ID: the announcement that the answer has to follow
+	barriers map[uint64]uint64 // by barrier ID: the last announcement to send before the answer
 }
 
 func newFeed() *feed {
@@ -64,8 +64,9 @@ func (f *feed) add(list []syncproto.Announcement) {
 	})
 }
 
-// postpone reports whether m is a barrier for a git repository that has queued files. If so, the feed answers it after
-// sending them. The replica applies refs once it has the answer, so an early one would let a ref overtake its objects.
+// postpone reports whether m is a barrier for a git repository whose files are still queued for sending. If so, the
+// answer is sent after them. The replica applies refs once it has the answer, so an early one would let a ref overtake
+// its objects.
 func (f *feed) postpone(m *syncproto.Barrier) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -76,7 +77,7 @@ func (f *feed) postpone(m *syncproto.Barrier) bool {
 	return queued
 }
 
-// sent notes that some announcements are sent. It returns the barriers that have waited for them.
+// sent records that the announcements in list were sent. It returns the IDs of the barriers that can now be answered.
 func (f *feed) sent(list []syncproto.Announcement) (passed []uint64) {
 	last := list[len(list)-1].Seq
 	f.update(func() {
@@ -112,7 +113,8 @@ func (f *feed) acked(seqs []uint64) {
 	})
 }
 
-// without removes the paths that are queued. The replica asks for them again whenever it has nothing else to do.
+// without returns paths without those whose announcements are already queued. The replica asks for them again whenever
+// it has nothing else to do.
 func (f *feed) without(paths []string) []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -187,7 +189,8 @@ func (c *controlStream) bundles(dir string) (all []merkle.Bundle) {
 	return all
 }
 
-// feedSubtree queues everything at and below a path.
+// feedSubtree queues the announcements of everything at and below top. Each directory is announced with its small
+// files.
 func (c *controlStream) feedSubtree(top string) {
 	var list []syncproto.Announcement
 	bundled := make(map[string]bool)

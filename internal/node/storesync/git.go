@@ -18,7 +18,8 @@ const ownChangesTime = 5 * time.Second
 // mayNeedDeleted reports whether the head has a commit that is new to the replica, in a repository from which the
 // replica has deleted data that the head still has. The commit may need that data. The head's writer refuses the
 // deletion, unless it comes from a node that has seen the commit. So the play must not mark the head's changes as seen
-// by the replica. differing is the result of arrange, and seen is what the replica has seen so far.
+// by the replica. differing has the paths at which the head and the replica differ, and seen is what the replica has
+// seen so far.
 func (p *replay) mayNeedDeleted(differing []string, seen merkle.Vector) bool {
 	deleted := make(map[string]bool) // git directories
 	for _, path := range differing {

@@ -23,19 +23,19 @@ import (
 // heads is what a Store knows of the heads in the store, the signed snapshots of each machine's tree.
 type heads struct {
 	present  bool                          // the store's key was found, and nothing has failed since
-	keyFound bool                          // the key was found since the last listing
+	keyFound bool                          // the store's key was found since the heads were last listed
 	started  bool                          // checkOwn has looked for this machine's head from the last run
 	cloned   bool                          // another process writes under this node's ID
 	listed   []format.Name                 // all heads
 	newest   map[merkle.NodeID]format.Name // of each writer
 	departed []merkle.NodeID               // the writers that have left a notice that they use another address
 
-	views     map[merkle.NodeID]*view          // of the heads that count. This machine's is there even if the store lost it
+	views     map[merkle.NodeID]*view          // the accepted heads; this machine's stays if the store loses it
 	broken    map[merkle.NodeID]*brokenHead    // the newest heads that cannot be read
 	strangers map[merkle.NodeID]*format.Head   // the newest heads whose signers are not members
 	formers   map[merkle.NodeID]*removedWriter // the newest heads of removed writers
 
-	failed  map[format.Name]error // the packs that could not be read: see forgetFailures
+	failed  map[format.Name]error // the packs that this machine has found missing or damaged
 	damaged map[format.Name]bool  // the objects that this machine reports as damaged in its head
 }
 
@@ -57,7 +57,7 @@ func newHeads() heads {
 // own returns this machine's decoded snapshot, or nil.
 func (s *Store) own() *view { return s.views[s.self] }
 
-// allViews returns the views of the members' heads, and of the removed writers'.
+// allViews returns the decoded snapshots of the members, and of the machines that were removed from the folder.
 func (s *Store) allViews() []*view { return slices.AppendSeq(s.formerViews(), maps.Values(s.views)) }
 
 // signed returns the heads of members, including those whose segments cannot be read.
@@ -142,7 +142,8 @@ func (s *Store) refresh(ctx context.Context) (err error) {
 	return s.local.save()
 }
 
-// readHeads is one try of refresh. Unless it is the last, it returns errReplaced for a missing head or segment.
+// readHeads makes one attempt to list the heads and read the new ones. Unless last is set, it returns errReplaced for a
+// missing head or segment, so that the caller tries again.
 func (s *Store) readHeads(ctx context.Context, last bool) (err error) {
 	objects, err := s.o.Backend.List(ctx, format.HeadsDir)
 	if err != nil {
@@ -273,8 +274,9 @@ func mergeEncoded(set *members.Set, encoded []byte) error {
 	return err
 }
 
-// checkOwn checks that the store still has this machine's last head. If not, it surveys the store to find out what else
-// is lost. After a start it also surveys the store if there are loose packs, which may no longer exist.
+// checkOwn checks that the store still has this machine's last head. If not, it lists all objects to find out what else
+// is lost. It also does so after a start if this machine has uploaded packs that its head does not list, because they
+// may no longer exist.
 func (s *Store) checkOwn(ctx context.Context) error {
 	if !s.started {
 		if err := s.recall(ctx); err != nil {
@@ -319,7 +321,7 @@ func (s *Store) recall(ctx context.Context) error {
 	return nil
 }
 
-// prune forgets the objects that no head names any more.
+// prune forgets the read failures, and removes the cached segments, of the objects that no head lists any more.
 func (s *Store) prune() {
 	views := s.allViews()
 	isGone := func(n format.Name) bool {

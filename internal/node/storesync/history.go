@@ -23,18 +23,18 @@ import (
 
 // history is this machine's state of the history in the store.
 type history struct {
-	// trimmed has the records whose block lists this machine's next head leaves out. If the value is true, the record
-	// has expired, and is left out too.
+	// trimmed has the records of earlier versions whose block lists this machine's next head leaves out. If the value
+	// is true, the record has expired, and is left out too.
 	trimmed  map[storehistory.Key]bool
-	answered []format.Name // the heads whose requests for room were handled: see evict.go
+	answered []format.Name // the handled heads that asked for room in a full store: see evict.go
 
 	status   control.StoreHistory
 	measured extent      // of the heads that status describes
 	outdated atomic.Bool // the heads have changed since status was measured
 }
 
-// An extent identifies the heads from which the history was measured, and counts their records. historyStatus compares
-// two extents to decide whether to measure again.
+// An extent identifies the heads from which the size of the history was measured, and counts the entries and blocks in
+// them. historyStatus compares two extents to decide whether to measure again.
 type extent struct {
 	heads   []format.Name
 	bases   map[*format.Head]bool
@@ -49,8 +49,8 @@ func extentOf(views []*view) extent {
 	return x
 }
 
-// historyViews returns the views whose earlier versions belong to the history: those of the members, and the final
-// heads of removed writers.
+// historyViews returns the snapshots whose earlier versions belong to the history: those of the members, and those of
+// removed machines that a member has accepted as written before the removal.
 func (s *Store) historyViews() (list []*view) {
 	for _, node := range merkle.SortedNodes(s.views) {
 		list = append(list, s.views[node])
@@ -63,8 +63,8 @@ func (s *Store) historyViews() (list []*view) {
 	return list
 }
 
-// addEarlier adds records of earlier versions to c: for the versions that c replaces, and from the final heads of
-// removed writers. It skips those that some member's head has already.
+// addEarlier adds records of earlier versions to c: for the versions that c replaces, and from the accepted last heads
+// of removed machines. It skips the records that some member's head has already.
 func (s *Store) addEarlier(c *change) {
 	records := storehistory.Between(&s.own().tree, &s.mirror, c.paths, time.Now())
 	records = slices.DeleteFunc(records, func(r format.Earlier) bool { return s.o.Replica.Ignores(r.Path) })
@@ -81,7 +81,7 @@ func (s *Store) addEarlier(c *change) {
 	}
 }
 
-// unrecorded returns the records that none of the views has.
+// unrecorded returns the records of earlier versions that are in none of views, the machines' decoded snapshots.
 func unrecorded(records []format.Earlier, views map[merkle.NodeID]*view) (left []format.Earlier) {
 	all := slices.Collect(maps.Values(views))
 	for _, r := range records {
@@ -92,7 +92,7 @@ func unrecorded(records []format.Earlier, views map[merkle.NodeID]*view) (left [
 	return left
 }
 
-// recordsLackedBy returns the records of a removed writer that the members lack.
+// recordsLackedBy returns the records of earlier versions that a removed machine's snapshot has, and no member's has.
 func (f *removedWriter) recordsLackedBy(members map[merkle.NodeID]*view) []format.Earlier {
 	if bases := basesOf(maps.Values(members)); !maps.Equal(bases, f.comparedWith) {
 		f.unrecorded, f.comparedWith = f.view.earlier, bases
@@ -106,7 +106,7 @@ func (s *Store) historyIsOutdated() bool {
 	return len(s.history.trimmed) > 0 || !s.own().head.KeepsHistory || s.own().head.HistoryRoom > 0
 }
 
-// earlierVersions returns the versions in all heads.
+// earlierVersions returns the earlier versions of files that the accepted heads of all machines have recorded.
 func (s *Store) earlierVersions() []storehistory.Version {
 	var records []format.Earlier
 	for _, v := range s.historyViews() {
@@ -188,7 +188,8 @@ func keysOf(versions []storehistory.Version, except map[merkle.Hash]bool) map[me
 	return keys
 }
 
-// trimRecords marks what the next head is to leave out: the expired records, and the block lists of dropped versions.
+// trimRecords marks what this machine's next head is to leave out of the history: the records of expired versions, and
+// the block lists of versions whose contents are no longer kept.
 func (s *Store) trimRecords(n needs) {
 	stays := make(map[storehistory.Key]bool)
 	for _, v := range n.choice.Dropped {
@@ -208,8 +209,9 @@ func (s *Store) trimRecords(n needs) {
 	}
 }
 
-// Measuring the history takes a pass over all heads. So it is repeated only when a view has been rebuilt, when the
-// number of records has changed by more than one in measureAfter, or for MeasureHistory.
+// Measuring the size of the history reads all heads. So it is repeated only when a snapshot was decoded anew or has
+// lost a pack, when the number of entries and blocks has changed by more than one in measureAfter, or for
+// MeasureHistory.
 const measureAfter = 100
 
 // measureTimeout is how long MeasureHistory waits for the end of a round.

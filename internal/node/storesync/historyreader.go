@@ -27,7 +27,8 @@ type contents struct {
 	index index
 }
 
-// newContents indexes the packs of views, and the additional packs. It skips those for which isLost is true.
+// newContents indexes the blocks in packs, and in the packs that the snapshots in views list. It skips the packs for
+// which isLost is true.
 func newContents(views []*view, packs []*pack, isLost func(format.Name) bool) *contents {
 	for _, v := range views {
 		packs = slices.AppendSeq(packs, maps.Values(v.packs))
@@ -52,13 +53,15 @@ func (c *contents) blocksOf(content merkle.Hash) merkle.BlockList {
 }
 
 const (
-	// listingTime is how long a historyReader waits for the list of heads. The other histories are of use without it.
+	// listingTime is how long a historyReader waits for the list of heads. The histories on the machines are of use
+	// even if the store does not answer.
 	listingTime = 15 * time.Second
 	// maxHeld is how many bytes of packs a historyReader keeps in memory.
 	maxHeld = 64 << 20
 )
 
-// A historyReader reads the heads by itself, and writes nothing to the store. So it never waits for a round.
+// A historyReader lists and reads the earlier versions of files in a store. It reads the heads by itself and writes
+// nothing to the store, so it never waits for a running sync.
 type historyReader struct {
 	reader
 	replica *replica.Replica
@@ -120,7 +123,7 @@ func (h *historyReader) refresh(ctx context.Context) error {
 }
 
 // readHeads reads the given heads. It uses the packs of all of them, because each block is verified by its hash. It
-// accepts earlier versions only from members, and from the final heads of removed writers.
+// takes earlier versions only from members, and from those heads of removed machines that a member has accepted.
 func (h *historyReader) readHeads(ctx context.Context, newest map[merkle.NodeID]format.Name) {
 	h.own, h.records, h.incomplete = nil, nil, nil
 	var views []*view
@@ -138,7 +141,7 @@ func (h *historyReader) readHeads(ctx context.Context, newest map[merkle.NodeID]
 			continue
 		}
 		h.records, final = append(h.records, v.earlier...), append(final, v.head.Final...)
-		for _, name := range v.head.Damaged { // for a third machine a pack may only have been late
+		for _, name := range v.head.Damaged { // a pack that a third machine reports may only have arrived late
 			h.lost[name] = h.lost[name] || v == h.own || v.names(name)
 		}
 	}
@@ -150,7 +153,7 @@ func (h *historyReader) readHeads(ctx context.Context, newest map[merkle.NodeID]
 	h.contents = newContents(views, nil, func(name format.Name) bool { return h.lost[name] })
 }
 
-// readHead returns the view of a head, and the hash of its object.
+// readHead downloads and decodes a machine's snapshot. It also returns the hash of the stored head.
 func (h *historyReader) readHead(ctx context.Context, name format.Name) (v *view, hash merkle.Hash, err error) {
 	sealed, err := h.backend.Get(ctx, name.String(), format.MaxObject)
 	if err != nil {

@@ -24,7 +24,7 @@ func newKnowledge(store merkle.NodeID) *knowledge {
 	return &knowledge{store: store, seenBy: make(map[merkle.NodeID]merkle.Vector), heads: make(map[merkle.NodeID]*format.Head)}
 }
 
-// addHead adds what a head says. The newest head of a writer must come last.
+// addHead adds a head's horizon, and what it reports that each member has seen. A machine's newest head must come last.
 func (k *knowledge) addHead(h *format.Head) {
 	k.add(h.Known, h.Horizon)
 	k.heads[h.Name.Node] = h
@@ -37,8 +37,9 @@ func (k *knowledge) add(known []syncproto.Known, horizon merkle.Vector) {
 	}
 }
 
-// isCurrent reports whether a head covers the horizon. If not, the head is old or its writer was restored from a
-// backup, and it may have files whose tombstones have been dropped. There are two exceptions.
+// isCurrent reports whether a head is recent enough to be played, which means that its writer had seen all up to the
+// horizon. If not, the head is old or its writer was restored from a backup, and it may have files whose tombstones
+// have been dropped. There are two exceptions.
 //
 // The head has to cover the horizon only as far as its writer is known to have seen it. Any further part was reached
 // without that writer, because it is new or send-only. Two such machines would otherwise wait for each other forever.
@@ -54,7 +55,7 @@ func (k *knowledge) isCurrent(h *format.Head) bool {
 // dueOf returns the part of the horizon that a node is known to have seen.
 func (k *knowledge) dueOf(node merkle.NodeID) merkle.Vector { return k.horizon.Meet(k.seenBy[node]) }
 
-// passedOver returns the writers whose heads are not current, and have changes that no current head has.
+// passedOver returns the machines whose heads are too old to be played, and have changes that no playable head has.
 func (s *Store) passedOver() []merkle.NodeID {
 	k := newKnowledge(s.o.Keys.ID())
 	for _, h := range s.signed() {

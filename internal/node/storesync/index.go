@@ -22,22 +22,22 @@ func keyOf(b merkle.Block) merkle.Hash { return merkle.BlockList{b}.Root() }
 type blockLocation struct {
 	pack    *pack
 	at      int32
-	suspect bool // some machine could not read the pack, or its writer was removed and is not retired
+	suspect bool // some machine could not read the pack, or a removed machine may still delete it
 }
 
 // An index finds blocks in the packs that the machines' snapshots list.
 type index struct {
 	places  map[merkle.Hash]blockLocation
 	packs   map[format.Name]bool    // the packs in it; true: some machine could not read it
-	adopted map[merkle.NodeID]*view // the packs of these writers come last, so no member drops its copy for theirs
+	adopted map[merkle.NodeID]*view // removed machines whose packs stay in use; members' packs are preferred
 
-	invalidations map[invalidation]bool // those that applied at the last reindex
-	loose         []*pack               // the loose packs at the last reindex
+	invalidations map[invalidation]bool // the conditions at the last update of the index
+	loose         []*pack               // this machine's packs that its head did not list at that time
 
 	gains, losses int // incremented when blocks may have been added, or removed
 }
 
-// offers reports whether a block need not be uploaded.
+// offers reports whether a block is in a pack that is presumed sound, so that it need not be uploaded.
 func (x *index) offers(key merkle.Hash) bool {
 	p, ok := x.places[key]
 	return ok && !p.suspect
@@ -92,11 +92,11 @@ func compareNames(a, b format.Name) int {
 
 func compareIDs(a, b format.ID) int { return bytes.Compare(a[:], b[:]) }
 
-// An invalidation is a condition that affects which packs are in the index, or which are reported as damaged. reindex
-// has to look at all packs whenever the set of invalidations changes.
+// An invalidation is a condition that affects which packs are in the index of blocks, or which are reported as damaged.
+// Whenever the set of these conditions changes, the next update of the index has to look at all packs.
 type invalidation struct {
 	kind invalidationKind
-	base *format.Head // of a view
+	base *format.Head // identifies a machine's snapshot: see view.base
 	name format.Name  // of another object
 }
 
@@ -111,7 +111,8 @@ const (
 	withdrawnPack
 )
 
-// invalidations returns the invalidations that apply now.
+// invalidations returns the current conditions on which the index of blocks depends: which snapshots are in use, and
+// which objects are damaged or marked for deletion.
 func (s *Store) invalidations(suspects map[format.Name]bool) map[invalidation]bool {
 	all := make(map[invalidation]bool)
 	for _, v := range s.views {
@@ -137,8 +138,8 @@ func (s *Store) invalidations(suspects map[format.Name]bool) map[invalidation]bo
 	return all
 }
 
-// reindex updates the index after a change of the heads, of this machine's packs, or of what is known to be damaged. If
-// packs were only added, it looks only at the new ones.
+// reindex updates the index from blocks to packs, after a change of the heads, of this machine's packs, or of what is
+// known to be damaged. If packs were only added, it looks only at the new ones.
 func (s *Store) reindex() {
 	x, suspects := &s.index, s.suspects()
 	invalidations, loose := s.invalidations(suspects), slices.Collect(maps.Values(s.local.loose))
@@ -156,13 +157,14 @@ func (s *Store) reindex() {
 	x.invalidations, x.loose = invalidations, loose
 }
 
-// isUnusable reports whether a pack has failed, or is withdrawn.
+// isUnusable reports whether this machine could not read a pack, or has marked it for deletion.
 func (s *Store) isUnusable(p *pack) bool {
 	return s.failed[p.name] != nil || p.name.Node == s.self && s.withdrawn[p.name.ID]
 }
 
-// usablePacks returns all packs that belong in the index, and which of them are reported as damaged. That includes the
-// packs of a removed writer that is not retired, because it can still delete them.
+// usablePacks returns all packs that belong in the index of blocks, and which of them cannot be relied on. Those are
+// the packs that are reported as damaged, and, until the user runs "store resume", those of a removed machine, which
+// can still delete them.
 func (s *Store) usablePacks() (packs []*pack, suspects map[format.Name]bool) {
 	packs = slices.Collect(maps.Values(s.offered()))
 	for _, v := range s.allViews() {
@@ -190,7 +192,7 @@ func (s *Store) offered() map[format.ID]*pack {
 	return packs
 }
 
-// offeredPack returns the pack with that ID if this machine's next head offers it, and otherwise nil. This machine must
+// offeredPack returns the pack with that ID if this machine's next head lists it, and otherwise nil. This machine must
 // have a head.
 func (s *Store) offeredPack(id format.ID) *pack {
 	if s.withdrawn[id] {

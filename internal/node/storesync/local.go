@@ -23,8 +23,8 @@ const packsDir = "packs"
 // A record is what a machine remembers of the store.
 type record struct {
 	Numbers    map[string]uint64 `json:"numbers"`           // the highest head of each writer, by node ID
-	Retired    []string          `json:"retired,omitempty"` // the removed writers after which the user has resumed
-	Final      map[string][]byte `json:"final,omitempty"`   // the hash of each removed writer's final head; nil: none
+	Retired    []string          `json:"retired,omitempty"` // the removed machines accepted by "store resume"
+	Final      map[string][]byte `json:"final,omitempty"`   // by removed machine: its accepted head's hash, or nil
 	Collected  time.Time         `json:"collected"`
 	Incomplete bool              `json:"incomplete,omitempty"` // this machine's head has files that it has not uploaded
 }
@@ -33,8 +33,8 @@ type record struct {
 type local struct {
 	dir string
 	record
-	// loose are this machine's packs that its head does not offer: they were just uploaded, or are to be deleted. After
-	// a restart they are offered, so an upload continues where it was interrupted.
+	// loose are this machine's packs that its head does not list: they were just uploaded, or are to be deleted. After
+	// a restart the next head lists them, so an upload continues where it was interrupted.
 	loose map[format.ID]*pack
 }
 
@@ -58,7 +58,7 @@ func openLocal(dir string, self merkle.NodeID) (*local, error) {
 	return l, nil
 }
 
-// fileOf returns an object's file in a family.
+// fileOf returns the local state file for the object id. family says which kind of file, such as cached segments.
 func fileOf(family *statefile.File, id format.ID) *statefile.File {
 	return family.For(hex.EncodeToString(id[:]))
 }
@@ -69,10 +69,10 @@ func idOf(f *statefile.File) (id format.ID, ok bool) {
 	return id, err == nil && len(b) == len(id) && copy(id[:], b) > 0
 }
 
-// save stores the record.
+// save writes what this machine remembers of the store to its state file.
 func (l *local) save() error { return statefile.StoreRecord.WriteJSON(l.dir, &l.record) }
 
-// noteIncomplete saves Incomplete, if it has changed.
+// noteIncomplete saves whether this machine's head has files whose contents are not uploaded, if that has changed.
 func (l *local) noteIncomplete(incomplete bool) error {
 	if l.Incomplete == incomplete {
 		return nil
@@ -81,8 +81,8 @@ func (l *local) noteIncomplete(incomplete bool) error {
 	return l.save()
 }
 
-// readLoose loads the files that describe the loose packs. It removes a file that it cannot parse, whose pack a
-// collection then deletes as an orphan.
+// readLoose loads the state files that describe the packs which this machine has uploaded and its head does not list.
+// It removes a file that it cannot parse. Garbage collection then deletes its pack.
 func (l *local) readLoose(self merkle.NodeID) {
 	for _, f := range statefile.LoosePacks.List(l.dir) {
 		id, named := idOf(f)
@@ -96,21 +96,22 @@ func (l *local) readLoose(self merkle.NodeID) {
 	}
 }
 
-// noteLoose writes the file that describes a loose pack. Any goroutine may call it. The caller adds the pack to
-// l.loose.
+// noteLoose saves the size and the block list of a pack that this machine's head does not list, so that a restart still
+// knows the pack. Any goroutine may call it. The caller adds the pack to l.loose.
 func (l *local) noteLoose(p *pack) error {
 	data := p.blocks.Append(binary.AppendUvarint(nil, uint64(p.size)))
 	return fileOf(statefile.LoosePacks, p.name.ID).Write(l.dir, data)
 }
 
-// dropLoose forgets a loose pack. If its file cannot be removed, the next start checks the pack against a listing.
+// dropLoose removes a pack from the list of uploaded packs that this machine's head does not list. If its state file
+// cannot be removed, the next start checks whether the store still has the pack.
 func (l *local) dropLoose(id format.ID) {
 	delete(l.loose, id)
 	_ = fileOf(statefile.LoosePacks, id).Remove(l.dir)
 }
 
-// cache stores a copy of an object. Copies are verified when they are read, and the store has the originals. So they
-// are not flushed, and a failure costs only a request.
+// cache stores a local copy of an object. Copies are verified when they are read, and the store has the originals. So
+// they are not synced to disk, and a failure costs only a request.
 func (l *local) cache(f *statefile.File, sealed []byte) { _ = f.Write(l.dir, sealed) }
 
 // pruneSegments removes the cached segments that are not in use.

@@ -21,7 +21,8 @@ func (p *replay) followMoves(differing []string) []string {
 	lacksNote := func(path string) bool {
 		return reconcile.IsNotePath(path) && p.s.mirror.Kind(path) != 0 && p.differsAt(path)
 	}
-	// Only a move, or an earlier version that stands in for a missing one, can make a new mismatch.
+	// Only a rename, or an earlier version that is shown instead of a missing one, can put a journal beside a database
+	// that it does not belong to.
 	if p.missing == 0 && !slices.ContainsFunc(differing, lacksNote) {
 		return differing
 	}
@@ -38,7 +39,8 @@ func (p *replay) followMoves(differing []string) []string {
 	return differing
 }
 
-// unheardNotes returns the notes of the mirror that the head's writer will follow.
+// unheardNotes returns the renames in the replica's tree that the head's writer has not seen, and will repeat once it
+// hears of them.
 func (p *replay) unheardNotes() []*reconcile.MoveNote {
 	mirror := &p.s.mirror
 	return slices.DeleteFunc(reconcile.NotesOf(mirror).Sorted(), func(n *reconcile.MoveNote) bool {
@@ -48,7 +50,7 @@ func (p *replay) unheardNotes() []*reconcile.MoveNote {
 	})
 }
 
-// carry applies the moves of notes to the played tree, and saves the entries that it replaces in p.unmoved.
+// carry applies the renames in notes to the played tree, and saves the entries that it replaces in p.unmoved.
 func (p *replay) carry(notes []*reconcile.MoveNote) {
 	p.unmoved = make(map[string]*merkle.Entry)
 	writer := reconcile.Follower{Self: p.head.Name.Node, Tree: p.tree, Notes: reconcile.NotesOf(p.tree), Seen: seen(p.head)}
@@ -67,7 +69,8 @@ func (p *replay) carry(notes []*reconcile.MoveNote) {
 	}
 }
 
-// newNotes returns the notes of the tree that the replica lacks.
+// newNotes returns the renames that the played tree records and the replica lacks, sorted. It looks only at the paths
+// in differing.
 func (p *replay) newNotes(differing []string) (notes []*reconcile.MoveNote) {
 	for _, path := range differing {
 		if !reconcile.IsNotePath(path) {
@@ -81,7 +84,7 @@ func (p *replay) newNotes(differing []string) (notes []*reconcile.MoveNote) {
 	return slices.CompactFunc(notes, func(a, b *reconcile.MoveNote) bool { return a.Path == b.Path })
 }
 
-// announceNotes announces the notes that the replica lacks. They have to precede the comparison.
+// announceNotes announces the head's renames that the replica lacks. They have to precede the comparison of the trees.
 func (c *controlStream) announceNotes(ctx context.Context) error {
 	var list []syncproto.Announcement
 	for _, n := range c.notes {

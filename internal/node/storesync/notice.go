@@ -20,13 +20,14 @@ import (
 
 const noticePrefix = format.HeadsDir + "/moved."
 
-// Leave notes that a node no longer uses the store at an address. dir is its Options.Dir, which no Store may be using.
+// Leave writes a marker into the store at an old address, which tells the other machines that this node no longer uses
+// it. dir is the node's Options.Dir, which no Store may be using.
 func Leave(ctx context.Context, old backend.Backend, keys *format.Keys, self merkle.NodeID, dir string) error {
 	l, err := openLocal(dir, self)
 	if err != nil {
 		return err
 	}
-	l.Collected = time.Time{} // the next round then finds what the copy lacks
+	l.Collected = time.Time{} // the next round then finds what the store at the new address lacks
 	if err := cmp.Or(l.save(), keys.Present(ctx, old)); err != nil {
 		return err
 	}

@@ -11,20 +11,20 @@ import (
 
 // This file fills packs with blocks, and uploads them in the background. upload.go and collect.go choose the blocks.
 
-// parallelPacks is how many packs are uploaded at once, or downloaded. One is sealed at a time, while the next one is
-// filled. More would cost much memory.
+// parallelPacks is how many packs are uploaded at once, or downloaded. One is encrypted at a time, while the next one
+// is filled. More would cost much memory.
 const parallelPacks = 2
 
 // firstRate is the speed of one upload, in bytes a second, that is assumed until one is measured.
 const firstRate = 128 << 10
 
-// A packer puts blocks into packs, and uploads these. They become loose packs.
+// A packer puts blocks into packs, and uploads these in the background. This machine's next head lists them.
 type packer struct {
 	ctx     context.Context
 	cancel  context.CancelFunc
 	s       *Store
 	filling *format.Pack
-	spare   chan *format.Pack    // the other buffer, unless it is being sealed
+	spare   chan *format.Pack    // the other buffer, unless it is being encrypted
 	added   map[merkle.Hash]bool // the keys of the added blocks that are not in the index yet
 	stored  []*pack              // the uploaded packs that are not in the index yet
 	results chan uploaded
@@ -91,7 +91,7 @@ func (p *packer) send() {
 	}()
 }
 
-// receive notes the end of an upload.
+// receive records the result of a pack's upload, and measures the speed from it.
 func (p *packer) receive(r uploaded) {
 	p.running--
 	if p.err = cmp.Or(p.err, r.err); r.err == nil {
@@ -116,7 +116,7 @@ func (p *packer) close() error {
 	return p.err
 }
 
-// abort cancels the uploads. A pack that still arrives is an orphan.
+// abort cancels the uploads. If a pack still arrives in the store, no head lists it, and garbage collection deletes it.
 func (p *packer) abort() {
 	p.cancel()
 	for p.running > 0 {
@@ -125,7 +125,7 @@ func (p *packer) abort() {
 	p.settle()
 }
 
-// settle adds the stored packs to the index.
+// settle adds the packs whose uploads have finished to the index of blocks.
 func (p *packer) settle() {
 	if len(p.stored) == 0 {
 		return
@@ -139,13 +139,14 @@ func (p *packer) settle() {
 	p.s.reindex()
 }
 
-// restartBulk cancels the uploads of s.bulk, and replaces it by a new packer.
+// restartBulk cancels the packs that are being uploaded in the background, and prepares for new ones.
 func (s *Store) restartBulk(ctx context.Context) {
 	s.bulk.abort()
 	s.bulk = s.newPacker(ctx)
 }
 
-// put seals a pack, uploads it, and records it on disk as a loose pack. It runs on its own goroutine.
+// put encrypts a pack, uploads it, and saves its block list on the local disk, so that a restart still knows the pack.
+// It runs on its own goroutine.
 func (p *packer) put(full *format.Pack) (*pack, error) {
 	s, name := p.s, format.PackName(p.s.self, format.NewID())
 	sealed, err := s.o.Keys.SealPack(name, full)

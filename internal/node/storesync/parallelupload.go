@@ -16,7 +16,8 @@ import (
 // view, so no head can be written or read while it runs. But packs can be uploaded in parallel, and the play is
 // interrupted when a head has to be written.
 
-// shortPlay is how long presenting heads to the replica may delay a Flush.
+// shortPlay is how long presenting heads to the replica may delay Store.Flush, the last upload before the machine stops
+// or sleeps.
 const shortPlay = 250 * time.Millisecond
 
 // mayWriteEarly reports whether this machine may write a head before it has played the others. It must not if the store
@@ -52,7 +53,8 @@ func (p *replay) newRules(differing []string) map[string]*merkle.Entry {
 }
 
 // uploadAlongside runs in parallel with the play, and continues an unfinished upload. It returns when the play is to be
-// interrupted, or ctx has ended. While it runs, it owns the state of the Store, except for the index and the views.
+// interrupted, or ctx has ended. While it runs, it owns the state of the Store, except for the index of blocks and the
+// decoded snapshots, which the play reads.
 func (p *replay) uploadAlongside(ctx context.Context) {
 	s := p.s
 	for !p.mayInterrupt(ctx) {
@@ -83,8 +85,9 @@ func (s *Store) hasReadLong() bool {
 	return time.Since(s.readingSince) >= max(s.o.Quiet/5, time.Second)
 }
 
-// mayInterrupt reports whether the play has run for its minimum time, and the replica has applied the ignore files that
-// it brings. A Flush shortens the time, and waits for those files only before this machine's first upload.
+// mayInterrupt reports whether the play may be interrupted for an upload: it has run for its minimum time, and the
+// replica has applied the ignore files that it brings. A call of Store.Flush shortens the time, and waits for those
+// files only before this machine's first upload.
 func (p *replay) mayInterrupt(ctx context.Context) bool {
 	s := p.s
 	switch isFirstUpload := len(s.own().head.Segments) == 0; {

@@ -29,15 +29,15 @@ func (s *Store) showPending(paths []string) (left Amount) {
 	return left
 }
 
-// isNews reports whether a path at which the mirror differs from the stored tree is a reason to write a head. A dropped
-// tombstone is not: it is never played, so it can stay in the store until the next change.
+// isNews reports whether a path at which the replica's tree differs from the stored one is a reason to write a head. A
+// dropped tombstone is not: it is never played, so it can stay in the store until the next change.
 func (s *Store) isNews(stored *merkle.Tree, path string, horizon merkle.Vector) bool {
 	old := stored.Get(path)
 	return s.mirror.Get(path) != nil || old.Live() || !horizon.Covers(old.Version.Vector)
 }
 
-// assess updates the status with what the store lacks, without a request. It compares the mirror with this machine's
-// head as of the last listing, or with the cached head if there has been no listing.
+// assess updates the status with what the store lacks, without contacting the store. It compares the replica's tree
+// with this machine's head as of the last listing of heads, or with the cached head if there has been no listing.
 func (s *Store) assess(ctx context.Context) {
 	root, _, err := s.o.Replica.Export(ctx, &s.mirror)
 	if err != nil {
@@ -65,7 +65,8 @@ func (s *Store) assess(ctx context.Context) {
 	s.update(func(status *Status) { status.Root, status.Uploaded = root.State, whole && len(paths) == 0 })
 }
 
-// cachedOwn returns the view of the head that this machine has last written, or nil. It makes no request.
+// cachedOwn returns the snapshot that this machine has last written, decoded from the local cache, or nil. It does not
+// contact the store.
 func (s *Store) cachedOwn(ctx context.Context) *view {
 	sealed, _ := statefile.StoreHead.Read(s.local.dir)
 	h, err := s.o.Keys.OpenHead(format.HeadName(s.self, s.local.Numbers[s.self.String()]), sealed)
@@ -90,7 +91,7 @@ func (s *Store) Inspect(ctx context.Context) (Status, error) {
 		s.local.Collected = time.Time{}
 		err = cmp.Or(err, s.local.save())
 	}
-	if own := s.own(); own != nil { // for a paused node, which cannot be assessed
+	if own := s.own(); own != nil { // for a paused node, whose tree cannot be compared with the store
 		s.update(func(status *Status) { status.Root, status.Uploaded = own.head.Root, !s.local.Incomplete })
 	}
 	s.assess(ctx)

@@ -53,7 +53,7 @@ func (s signal) take() bool {
 	}
 }
 
-// A canceller lets any goroutine cancel the work that it runs.
+// A canceller runs a function, and lets any other goroutine cancel it.
 type canceller struct {
 	cancel atomic.Pointer[context.CancelCauseFunc]
 }
@@ -89,7 +89,8 @@ func (u *preemption) want(stamp merkle.Stamp) {
 	}
 }
 
-// maintain runs background work, such as a collection. It returns errInterrupted if a Flush is in progress or begins.
+// maintain runs background work, such as garbage collection. It returns errInterrupted if a call of Store.Flush is in
+// progress or begins, because that upload goes first.
 func (u *preemption) maintain(ctx context.Context, do func(context.Context) error) error {
 	return u.thisMaintenance.run(ctx, func(ctx context.Context) error {
 		if u.isFlushing() {
@@ -99,14 +100,14 @@ func (u *preemption) maintain(ctx context.Context, do func(context.Context) erro
 	})
 }
 
-// hasNewChanges reports whether this node has made changes since the last write began.
+// hasNewChanges reports whether this node has made changes since it last began to write its tree to the store.
 func (s *Store) hasNewChanges(ctx context.Context) bool {
 	stamp, err := s.o.Replica.LastOwnChange(ctx)
 	return err == nil && uint64(stamp) > s.exported.Load()
 }
 
-// watchChanges marks this node's changes as due whenever it has made none for a while. Changes that came from connected
-// peers wait for the next poll, because their authors are probably uploading them.
+// watchChanges marks this node's changes as due for upload whenever it has made none for a while. Changes that came
+// from connected peers wait for the next regular round, because their authors are probably uploading them.
 //
 // A machine may lose its network without warning, so a single save is due after a tenth of Options.Quiet. If more
 // changes follow, the user is working steadily. Changes are then due only after the whole of Options.Quiet, until there
@@ -149,8 +150,8 @@ func (s *Store) watchSleeps(ctx context.Context) {
 	}
 }
 
-// wantNext marks this node's next change as due as soon as it is published, until stop is called. On a busy machine,
-// the last save may be published only after a Flush has begun.
+// wantNext marks this node's next change as due for upload as soon as it is published, until stop is called. On a busy
+// machine, the last save may be published only after Store.Flush has begun.
 func (s *Store) wantNext(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var watching sync.WaitGroup
@@ -169,7 +170,8 @@ type retryPlan struct {
 	pause timers.Backoff
 }
 
-// plan plans a try, unless one is still to come. The pauses double from a second, if a poll is a minute.
+// plan schedules a retry, unless one is still to come. The delay starts at a sixtieth of the interval poll, and doubles
+// with each failure.
 func (b *retryPlan) plan(poll time.Duration) {
 	if !b.waits() {
 		b.at = time.Now().Add(b.pause.Next(poll/60, retryPolls*poll))

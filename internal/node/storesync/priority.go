@@ -13,15 +13,16 @@ import (
 // in parallel with the running ones, and a head follows at once.
 
 const (
-	minExpress = 256 << 10 // the least size of an express upload, even on a slow line
+	minExpress = 256 << 10 // the least limit for an upload of small changes, even on a slow line
 	tinyChange = 64 << 10  // changes of up to this many bytes are preferred
-	longUpload = 8         // an upload is long if it exceeds this many times expressSize
+	longUpload = 8         // small changes overtake an upload of more than this many times expressSize
 )
 
-// expressSize returns the most bytes for an express upload: about as many as take one second.
+// expressSize returns how many bytes of small changes may be uploaded ahead of a long upload: about as many as take one
+// second.
 func (s *Store) expressSize() int64 { return min(max(int64(s.rate), minExpress), format.MaxPack) }
 
-// A candidate is a file that may overtake.
+// A candidate is a file that may be uploaded ahead of a long upload.
 type candidate struct {
 	path  string
 	rank  int // the lowest goes first
@@ -29,9 +30,9 @@ type candidate struct {
 	mtime int64
 }
 
-// chooseExpress returns the paths for an express upload, up to expressSize. It prefers files that have changed since
-// the last head, then tiny changes, and then recent ones. Files that the last head already has as incomplete are
-// included only if s.urgent is set.
+// chooseExpress returns the paths to upload ahead of a long upload, up to expressSize bytes. It prefers files that have
+// changed since the last head, then tiny changes, and then recent ones. Files that the last head already has without
+// their contents are included only if long work was interrupted for this write (s.urgent).
 func (s *Store) chooseExpress(paths []string) (chosen []string) {
 	var all []candidate
 	room := s.expressSize()

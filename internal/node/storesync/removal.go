@@ -29,7 +29,8 @@ func (s *Store) isRemoved(node merkle.NodeID) bool {
 	return node != s.self && s.o.Replica.Members().Forgotten(members.ID(node))
 }
 
-// removedWriters returns the removed nodes that have written to the store, except those that the user has accepted.
+// removedWriters returns the removed nodes that have written to the store, except those after whose removal the user
+// has run "store resume".
 func (s *Store) removedWriters() (nodes []merkle.NodeID) {
 	for _, m := range s.o.Replica.Members().List() {
 		node := merkle.NodeID(m.ID)
@@ -40,7 +41,8 @@ func (s *Store) removedWriters() (nodes []merkle.NodeID) {
 	return nodes
 }
 
-// suspension returns why a member that has written to the store is refused for now, or nil.
+// suspension returns why this machine refuses to sync with a member that has written to the store, or nil if it refuses
+// none.
 func (s *Store) suspension() error {
 	if s.o.Suspension == nil {
 		return nil
@@ -59,7 +61,7 @@ func (s *Store) hasWritten(node merkle.NodeID) bool {
 	return s.newest[node].Number > 0 || s.local.Numbers[node.String()] > 0
 }
 
-// stopped returns a *stop, or nil if this machine may use the store.
+// stopped returns why this machine no longer uses the store, as a *stop, or nil if it may use the store.
 func (s *Store) stopped() error {
 	set := s.o.Replica.Members()
 	switch removed := s.removedWriters(); {
@@ -85,14 +87,14 @@ func (s *Store) stopped() error {
 	return nil
 }
 
-// owesNoHead reports whether a machine that has stopped need not write a last head: it has written one with the current
-// members, or it has no removal to pass on.
+// owesNoHead reports whether a machine that has stopped using the store need not write a last head to tell the others
+// of a member's removal: it has written one with the current members, or it has no removal to pass on.
 func (s *Store) owesNoHead() bool {
 	set := s.o.Replica.Members()
 	if self, _ := set.Member(members.ID(s.self)); s.cloned || self.Forgotten && self.ForgottenBy != self.ID {
 		return true
 	}
-	if s.suspension() != nil && len(s.removedWriters()) == 0 { // a suspension concerns only this machine
+	if s.suspension() != nil && len(s.removedWriters()) == 0 { // refusing a member concerns only this machine
 		return true
 	}
 	own := s.own()
@@ -105,8 +107,9 @@ func (s *Store) owesNoHead() bool {
 // isNewcomer reports whether this machine has never written a head.
 func (s *Store) isNewcomer() bool { return s.local.Numbers[s.self.String()] == 0 }
 
-// writeLast writes a head that passes on the removal. Only its members are new, so it reveals nothing of the folder.
-// It keeps the time of its snapshot, which would not count if it were dated after this machine's own removal.
+// writeLast writes a last head, which tells the other machines that a member was removed. Only its list of members is
+// new, so it reveals nothing of the folder. It keeps the time of its snapshot, which others would not accept if it were
+// dated after this machine's own removal.
 func (s *Store) writeLast(ctx context.Context) error {
 	if s.owesNoHead() {
 		return nil
@@ -119,7 +122,8 @@ func (s *Store) writeLast(ctx context.Context) error {
 	return s.putHead(ctx, h)
 }
 
-// writeLastInPause is writeLast for a paused node, which reads no file.
+// writeLastInPause writes the last head that tells the other machines of a member's removal, if one is due while the
+// node is paused. It reads no file of the folder.
 func (s *Store) writeLastInPause(ctx context.Context) {
 	if s.stopped() == nil || s.owesNoHead() {
 		return
@@ -133,15 +137,17 @@ func (s *Store) writeLastInPause(ctx context.Context) {
 	}
 }
 
-// mayRead reports whether a machine that has stopped can still fetch from the store.
+// mayRead reports whether a machine that has stopped uploading may still fetch from the store.
 func (s *Store) mayRead() bool {
 	return !s.cloned && !s.o.Replica.Members().Forgotten(members.ID(s.self)) && s.suspension() == nil
 }
 
-// InProcess tells the replica that no other machine is behind the link. It then reads a store that was removed.
+// InProcess tells the replica that no other machine is behind the link. The replica then accepts the session even if
+// the store was removed from the folder, so that its last contents can be fetched.
 func (*link) InProcess() {}
 
-// playLast fetches what was uploaded before this machine stopped: the store may be replaced next.
+// playLast fetches what the other machines had uploaded when this one stopped using the store, which the user may
+// replace next.
 func (s *Store) playLast(ctx context.Context, retry bool) error {
 	if !s.mayRead() {
 		return nil
@@ -151,8 +157,8 @@ func (s *Store) playLast(ctx context.Context, retry bool) error {
 	return err
 }
 
-// accept implements Resume. It marks all removed writers as retired, accepts the heads that are missing or older than
-// before, and ends a stop because of a clone.
+// accept implements Resume. It records that the user trusts all removed machines, and accepts the heads that are
+// missing or older than before. If another machine has written under this node's ID, this one starts to write again.
 func (s *Store) accept(ctx context.Context) error {
 	if s.cloned {
 		s.cloned, s.started = false, false

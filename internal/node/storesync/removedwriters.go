@@ -33,12 +33,12 @@ type removedWriter struct {
 	// Each round needs the records and the files of this head that the members lack. The following fields cache the
 	// last results, so that a round checks only those again.
 	unrecorded   []format.Earlier
-	comparedWith map[*format.Head]bool // the bases of the members' views when unrecorded was computed
-	unoffered    []string              // the files with a block that was not offered
+	comparedWith map[*format.Head]bool // the members' view.base values when unrecorded was computed
+	unoffered    []string              // the files with a block that was in no usable pack
 	losses       int                   // index.losses when unoffered was computed; 0 before that
 }
 
-// formerViews returns the views of the removed writers' heads.
+// formerViews returns the decoded snapshots of the machines that were removed from the folder.
 func (s *Store) formerViews() (list []*view) {
 	for _, node := range merkle.SortedNodes(s.formers) {
 		if v := s.formers[node].view; v != nil {
@@ -48,9 +48,9 @@ func (s *Store) formerViews() (list []*view) {
 	return list
 }
 
-// readFormers reads the new heads of removed writers. A failure is ignored, and retried at the next listing, because a
-// removed machine must not be able to stop the rounds. Only for a retired writer is the error returned: without its
-// head, all blocks in its packs would be uploaded again.
+// readFormers reads the new heads of removed machines. A failure is ignored, and retried at the next listing, because a
+// removed machine must not be able to stop the syncing. The error is returned only if the user has run "store resume"
+// since the removal: without that machine's head, all blocks in its packs would be uploaded again.
 func (s *Store) readFormers(ctx context.Context) error {
 	maps.DeleteFunc(s.formers, func(n merkle.NodeID, f *removedWriter) bool { return f.name != s.newest[n] })
 	for _, node := range merkle.SortedNodes(s.newest) {
@@ -83,8 +83,9 @@ func (s *Store) readFormer(ctx context.Context, f *removedWriter) error {
 	return err
 }
 
-// settleRemovals decides on the final heads of the nodes that this one has removed. It does so once, at the first
-// attempt to list the heads. listed says whether that has succeeded.
+// settleRemovals decides which head to accept from each machine that this one has removed. It decides once, at the
+// first attempt to list the heads after the removal, because the machine can write more later. If that listing has
+// failed, listed is false, and no head is accepted.
 func (s *Store) settleRemovals(listed bool) (changed bool) {
 	for _, m := range s.o.Replica.Members().List() {
 		node := merkle.NodeID(m.ID)
@@ -98,14 +99,15 @@ func (s *Store) settleRemovals(listed bool) (changed bool) {
 	return changed
 }
 
-// makeFinal marks the current head of a removed writer as final, if it is dated before the removal.
+// makeFinal accepts the current head of a removed machine as its last one, if it is dated before the removal.
 func (s *Store) makeFinal(node merkle.NodeID) {
 	if f := s.formers[node]; f != nil && f.early {
 		s.local.Final[node.String()] = f.hash[:]
 	}
 }
 
-// finalHeads returns the hashes of the final heads that are still in the store.
+// finalHeads returns the hashes of the removed machines' heads that a member has accepted, and that are still in the
+// store.
 func (s *Store) finalHeads() (hashes []merkle.Hash) {
 	for _, node := range merkle.SortedNodes(s.formers) {
 		if f := s.formers[node]; s.isFinal(f) {
@@ -115,7 +117,8 @@ func (s *Store) finalHeads() (hashes []merkle.Hash) {
 	return hashes
 }
 
-// hasNewFinal reports whether this machine's head fails to name a final head.
+// hasNewFinal reports whether a removed machine's head was accepted, and this machine's head does not list it as
+// accepted yet.
 func (s *Store) hasNewFinal() bool {
 	return slices.ContainsFunc(s.finalHeads(), func(hash merkle.Hash) bool { return !slices.Contains(s.own().head.Final, hash) })
 }
@@ -125,8 +128,8 @@ func (s *Store) isFinal(f *removedWriter) bool {
 		slices.ContainsFunc(s.signed(), func(h *format.Head) bool { return slices.Contains(h.Final, f.hash) }))
 }
 
-// playFinal presents the final heads of removed machines to the replica, if they have something new. retry is as for
-// playAll.
+// playFinal presents the accepted last heads of removed machines to the replica, if they have something new. With retry
+// it also presents those that it has presented before.
 func (s *Store) playFinal(ctx context.Context, retry bool) error {
 	for _, node := range merkle.SortedNodes(s.formers) {
 		f := s.formers[node]
@@ -181,7 +184,8 @@ func (s *Store) isSpent(node merkle.NodeID) bool {
 	return f.view == nil || !f.early || !s.o.SendOnly && len(f.view.unfetched) == 0
 }
 
-// onlyInStore returns the files of a removed writer that no member offers, and that are not on this machine.
+// onlyInStore returns the files in a removed machine's snapshot that have a block in no reliable pack, and that are not
+// on this machine's disk.
 func (s *Store) onlyInStore(f *removedWriter) []string {
 	v := f.view
 	candidates := slices.Values(f.unoffered)
@@ -191,7 +195,8 @@ func (s *Store) onlyInStore(f *removedWriter) []string {
 	f.unoffered, f.losses = nil, s.index.losses
 	for path := range candidates {
 		e := v.tree.Get(path)
-		mayLoseList := v.list(e.Content) == nil && !s.index.offers(e.Content) // with another writer's next head
+		// If only another machine's head has the block list, its next head may drop that list.
+		mayLoseList := v.list(e.Content) == nil && !s.index.offers(e.Content)
 		if hasContent(e) && (mayLoseList || !s.all(e, s.index.offers)) {
 			f.unoffered = append(f.unoffered, path)
 		}

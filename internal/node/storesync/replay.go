@@ -34,8 +34,8 @@ type replayState struct {
 	interrupted  bool       // the last playAll was interrupted, and has to continue
 	consulted    bool       // a replica that is joining has set its outdated files aside
 
-	refused map[format.Name]error // the packs that the plays go without: see unreadablepacks.go
-	reread  retryPlan             // when to retry the refused packs, and those that may arrive late
+	refused map[format.Name]error // the packs that cannot be downloaded now, which plays skip
+	reread  retryPlan             // when to retry packs that were denied, or may arrive late
 	sound   map[string]time.Time  // when this machine has read the packs that others could not, by name
 }
 
@@ -45,11 +45,11 @@ type outcome struct {
 	applied bool   // the replica has all that the play has shown
 	missing int    // files that were left out, because their contents are not in the store
 	example string // the path of one missing file
-	partial bool   // files were left out, as missing or as withheld
+	partial bool   // files were left out, because they are missing or their writer ignores them
 	lacked  bool   // some content was not in the store, although the replica may have had it
-	gains   int    // index.gains at the time of the play
+	gains   int    // index.gains at the time of the play, to notice new packs since
 
-	hidden map[string]*merkle.Entry // all that was left out; nil if some of it is only refused
+	hidden map[string]*merkle.Entry // all that was left out; nil if a pack's download was denied
 }
 
 // playAll plays the heads that are new, and those whose missing contents may have arrived. With retry it also plays
@@ -73,7 +73,8 @@ func (s *Store) playAll(ctx context.Context, retry bool) error {
 	return s.playFinal(ctx, retry)
 }
 
-// playMembers is playAll for the heads of members.
+// playMembers plays the members' heads that are new, and those whose missing contents may have arrived. With retry it
+// also plays those that the replica has not applied.
 func (s *Store) playMembers(ctx context.Context, retry bool) error {
 	due := slices.DeleteFunc(slices.Collect(maps.Values(s.views)), func(v *view) bool {
 		again := v.partial && (retry || v.gains != s.index.gains) || retry && (!v.applied || v == s.own() && s.waiting > 0)
@@ -101,7 +102,7 @@ func (s *Store) playMembers(ctx context.Context, retry bool) error {
 	slices.SortFunc(due, func(a, b *view) int {
 		return cmp.Or(cmp.Compare(mine(b), mine(a)), b.head.Time.Compare(a.head.Time), compareNames(a.head.Name, b.head.Name))
 	})
-	if i := slices.Index(due, s.own()); i >= 0 && s.interrupted { // its play would last until the download ends
+	if i := slices.Index(due, s.own()); i >= 0 && s.interrupted { // this play would last until the download ends
 		due = append(slices.Delete(due, i, i+1), s.own())
 	}
 	defer s.begin(reading, 0)()
@@ -156,27 +157,27 @@ func (s *Store) playHead(ctx context.Context, v *view) error {
 type replay struct {
 	s        *Store
 	head     *format.Head
-	tree     *merkle.Tree             // the view's, without hidden
-	hidden   map[string]*merkle.Entry // what is left out, or replaced by an earlier version
-	unmoved  map[string]*merkle.Entry // what followMoves has replaced; nil: there was nothing
-	missing  int                      // as in outcome
+	tree     *merkle.Tree             // the snapshot's tree, as edited for this play
+	hidden   map[string]*merkle.Entry // the entries taken out of tree, or replaced by earlier versions
+	unmoved  map[string]*merkle.Entry // the entries before renames were applied; nil: there was none
+	missing  int                      // how many files are left out because the store lacks their contents
 	example  string
 	lacked   bool
-	withheld string // one of the withheld files that are left out. They do not count as missing
+	withheld string // a file that is left out because its writer ignores it, or that is a mismatched journal
 	feeds    bool   // new directories are announced with the contents of their small files
 
 	yields bool                     // the play may be interrupted so that a head can be written
-	rules  map[string]*merkle.Entry // the rule files that have to arrive first
+	rules  map[string]*merkle.Entry // the ignore files that must be applied before any upload
 	notes  []*reconcile.MoveNote    // the notes of moves that the replica lacks, sorted
 
 	*knowledge
 	reported map[merkle.NodeID]merkle.Vector // what each member has seen, by the heads alone
 	shown    bool                            // the replica is shown the snapshot's tree; false: an empty tree
-	seen     merkle.Vector                   // what the tree is said to include. nil: it proves no deletion
+	seen     merkle.Vector                   // the stamps that the tree claims to have seen; nil: it proves no deletion
 }
 
-// prepare decides what the play of v shows. If the head is not current (horizon.go), the play shows an empty tree, and
-// only passes on what the members have seen. The head's writer replaces it in its next round.
+// prepare decides what the play of the snapshot v shows. If the head is too old to be played (horizon.go), the play
+// shows an empty tree, and only passes on what the members have seen. The head's writer replaces it in its next round.
 func (s *Store) prepare(ctx context.Context, v *view) (*replay, error) {
 	root, err := s.exportLatest(ctx)
 	if err != nil {
@@ -202,9 +203,9 @@ func (s *Store) prepare(ctx context.Context, v *view) (*replay, error) {
 	return p, nil
 }
 
-// arrange edits the tree of v into the one that is shown. It returns at least the paths at which the result differs
-// from the mirror. It looks only at differing paths, because a version that the mirror has needs no content and changes
-// no file.
+// arrange edits the tree of the snapshot v into the one that is shown to the replica. It returns at least the paths at
+// which the result differs from the replica's tree. It looks only at differing paths, because a version that the
+// replica has needs no content and changes no file.
 func (p *replay) arrange(v *view) (differing []string) {
 	differing = slices.Collect(p.tree.Differences(&p.s.mirror))
 	p.leaveOut(v, differing)
@@ -213,7 +214,7 @@ func (p *replay) arrange(v *view) (differing []string) {
 	return differing
 }
 
-// differsAt reports whether the tree and the mirror have different entries at a path, or only one has any.
+// differsAt reports whether the played tree and the replica's have different entries at a path, or only one has any.
 func (p *replay) differsAt(path string) bool {
 	return p.tree.Get(path).Hash() != p.s.mirror.Get(path).Hash()
 }
@@ -227,16 +228,18 @@ func (p *replay) broughtRule() bool {
 	return p.isPartial() && p.s.o.Replica.NeedsNoContent(cmp.Or(p.example, p.withheld))
 }
 
-// exportLatest updates the mirror as far as it can, and returns the replica's root.
+// exportLatest updates s.mirror, the copy of the replica's tree, if that is possible now. It returns the replica's
+// root.
 func (s *Store) exportLatest(ctx context.Context) (*syncproto.Root, error) {
 	root, _, err := s.o.Replica.Export(ctx, &s.mirror)
-	if errors.Is(err, replica.ErrNotExportable) { // the mirror has older versions, which will do
+	if errors.Is(err, replica.ErrNotExportable) { // the older copy of the tree will do
 		root, _, err = s.o.Replica.Export(ctx, nil)
 	}
 	return root, err
 }
 
-// supersedes reports whether the mirror has a version of a path, or a later one.
+// supersedes reports whether the replica has the version e of a path or a later one, according to the last copy of its
+// tree.
 func (s *Store) supersedes(path string, e *merkle.Entry) bool {
 	mine := s.mirror.Get(path)
 	return mine != nil && mine.Version.Vector.Covers(e.Version.Vector)
@@ -248,17 +251,17 @@ func (s *Store) supersedes(path string, e *merkle.Entry) bool {
 func (s *Store) trustsOwn() bool { return s.caughtUp || len(s.broken)+len(s.older()) == 0 }
 
 // wantsAll reports whether this machine stores every file: it has no ignore patterns of its own, and has selected
-// everything. Only then does a feed download no file in vain.
+// everything. Only then can small files be sent with their directories without downloading any in vain.
 func (s *Store) wantsAll(ctx context.Context) bool {
 	patterns, unusable := s.o.Replica.Ignored(ctx)
 	selection, err := s.o.Replica.Selection(ctx, "")
 	return err == nil && unusable == nil && len(patterns) == 0 && selection.All && len(selection.Unselected) == 0
 }
 
-// leaveOut hides the expired tombstones, and the files whose contents the replica would want and could not get. If
-// some of these are not withheld, it shows the last completely stored versions instead (fallbackversions.go). A file is
-// withheld if the head's writer ignores it, and so does not upload it. differing are the paths at which v differs from
-// the mirror.
+// leaveOut hides from the play the expired tombstones, and the files whose contents the replica would want and could
+// not get. Some of these are withheld: the head's writer ignores them, and so does not upload them. If there are
+// others, it shows the last completely stored versions instead (fallbackversions.go). differing are the paths at which
+// the snapshot v differs from the replica's tree.
 func (p *replay) leaveOut(v *view, differing []string) {
 	s := p.s
 	expired := v.expiry.at(&v.tree, p.horizon)
@@ -360,7 +363,7 @@ func (p *replay) hide(paths []string) {
 	}
 }
 
-// restore undoes all edits of the view's tree that were made to present it to the replica.
+// restore undoes all edits that were made to the snapshot's tree to present it to the replica.
 func (p *replay) restore() {
 	for path, e := range p.unmoved {
 		if e == nil {
@@ -374,11 +377,11 @@ func (p *replay) restore() {
 	}
 }
 
-// errOvertaken stops presenting a head to the replica, because it is no longer current.
+// errOvertaken stops presenting a head to the replica, because the horizon has advanced, and the head is now too old.
 var errOvertaken = errors.New("the horizon has passed the head")
 
 // follow adopts the replica's horizon if that has advanced during the play, and hides the tombstones that it covers. It
-// returns errOvertaken if the head is then no longer current.
+// returns errOvertaken if the head is then too old to be played.
 func (p *replay) follow(root *syncproto.Root) error {
 	if p.horizon.Covers(root.Horizon) {
 		return nil

@@ -20,7 +20,8 @@ func (s *Store) isRetired(node merkle.NodeID) bool {
 	return slices.Contains(s.local.Retired, node.String())
 }
 
-// adopted returns the views of the retired writers, unless some machine cannot read the head or a segment.
+// adopted returns the snapshots of the removed machines whose packs stay in use, because the user has run "store
+// resume". It skips one if some machine cannot read its head or a segment.
 func (s *Store) adopted() map[merkle.NodeID]*view {
 	views := make(map[merkle.NodeID]*view)
 	for node, f := range s.formers {
@@ -36,15 +37,16 @@ func (s *Store) adopted() map[merkle.NodeID]*view {
 	return views
 }
 
-// offering returns the views whose packs count as offered.
+// offering returns the snapshots whose packs can be relied on, so that their blocks need not be uploaded: those of the
+// members, and of removed machines after "store resume".
 func (s *Store) offering() map[merkle.NodeID]*view {
 	views := s.adopted()
 	maps.Copy(views, s.views)
 	return views
 }
 
-// inheritRetired marks a removed writer as retired if another member's head shows that the user has resumed there. So a
-// new machine does not stop because of an old removal.
+// inheritRetired treats a removed machine as if the user had run "store resume" here, if another member's head shows
+// that the user has run it there. So a new machine does not stop because of an old removal.
 func (s *Store) inheritRetired() {
 	for _, node := range s.removedWriters() {
 		if slices.ContainsFunc(s.signed(), func(h *format.Head) bool { return s.hasResumed(h, node) }) {
@@ -53,21 +55,22 @@ func (s *Store) inheritRetired() {
 	}
 }
 
-// hasResumed reports whether the writer of a head knew that a node was removed, and has not stopped.
+// hasResumed reports whether the writer of a head knew that a node was removed, and has kept using the store.
 func (s *Store) hasResumed(h *format.Head, node merkle.NodeID) bool {
 	theirs := members.New(s.o.Replica.Identity().Private())
 	_, err := theirs.Admit(h.Writer, "", time.Now()) // only a member's statements count
 	return !h.Last && err == nil && mergeEncoded(theirs, h.Members) == nil && theirs.Forgotten(members.ID(node))
 }
 
-// collectRetired gives up the adopted packs of each writer if they are less than half used, or have little in use.
+// collectRetired gives up the packs of a removed machine that have stayed in use, if they are less than half used or
+// have little in use. Their needed blocks are copied to this machine's packs first.
 func (s *Store) collectRetired(ctx context.Context) error {
 	for _, node := range merkle.SortedNodes(s.adopted()) {
 		v := s.adopted()[node] // the heads may have been listed again
 		if v == nil || !s.isSpent(node) || !s.knowsAllHeads() {
 			continue
 		}
-		s.index.packs = nil // a new index prefers the copies that members have
+		s.index.packs = nil // a new index prefers the blocks in members' packs
 		s.reindex()
 		var packs []*pack
 		var used, size int64
@@ -88,8 +91,9 @@ func (s *Store) collectRetired(ctx context.Context) error {
 	return nil
 }
 
-// dissolve turns the packs of a retired writer into orphans. Deleting its head withdraws them. As in sweep, the heads
-// are listed after that: one of them may just have begun to need another block.
+// dissolve copies the needed blocks out of a removed machine's packs, and deletes its head, so that garbage collection
+// can delete the packs. It then reads the heads and copies again, because another machine may just have begun to need
+// another block.
 func (s *Store) dissolve(ctx context.Context, node merkle.NodeID, packs []*pack) error {
 	if whole, err := s.takeOver(ctx, packs); err != nil || !whole {
 		return err
@@ -109,8 +113,8 @@ func (s *Store) dissolve(ctx context.Context, node merkle.NodeID, packs []*pack)
 	return err
 }
 
-// takeOver copies the needed blocks of packs into packs of this machine, and writes a head that offers them. It reports
-// whether all were copied, and all heads are known.
+// takeOver copies the needed blocks of packs into packs of this machine, and writes a head that lists the new packs. It
+// reports whether all were copied, and every machine's latest head could be read.
 func (s *Store) takeOver(ctx context.Context, packs []*pack) (whole bool, _ error) {
 	copied, err := s.copyNeeded(ctx, packs, s.needs())
 	if s.reindex(); err == nil {

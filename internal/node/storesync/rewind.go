@@ -7,11 +7,12 @@ import (
 	"resonate/internal/store/storehistory"
 )
 
-// This file lets a view follow its writer's next head without reading all segments again. Every few heads, a writer
-// merges its last segments into one (segments.go). The merged segment has a record for everything that the replaced
-// ones had. So it can be applied on top of them, and the segments before them need not be read again.
+// This file updates a machine's decoded snapshot (a view) to its next head without reading all segments again. Every
+// few heads, a writer merges its last segments into one (segments.go). The merged segment has a record for everything
+// that the replaced ones had. So it can be applied on top of them, and the segments before them need not be read again.
 
-// subjects is a set of what records are about: paths, contents, pack IDs and the keys of earlier versions.
+// subjects is a set of the things that the records in segments describe: paths, contents, pack IDs and the keys of
+// earlier versions.
 type subjects map[any]bool
 
 func subjectsOf(segment *format.Segment) iter.Seq[any] {
@@ -41,9 +42,9 @@ func (all subjects) remove(segment *format.Segment) {
 	}
 }
 
-// rewind prepares v, which may be nil, for the segments of its writer's next head. kept is how many leading segments
-// the two heads share. stale has the subjects of the other segments of v: the view is correct only if the new segments
-// set all of them again. If ok is false, the caller has to build a new view.
+// rewind prepares the decoded snapshot v, which may be nil, for the segments of its writer's next head. kept is how
+// many leading segments the two heads share. stale has what the other segments of v describe: v is correct only if the
+// new segments set all of that again. If ok is false, the caller has to decode the snapshot anew.
 func (r reader) rewind(v *view, next *format.Head) (kept int, stale subjects, ok bool) {
 	if v == nil {
 		return 0, nil, false

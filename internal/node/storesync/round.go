@@ -13,8 +13,8 @@ import (
 // This file runs the rounds that doc.go describes. A round calls exchange, which repeats step, a play and a write,
 // until nothing is left to write. It then collects garbage if that is due.
 
-// What has failed is tried again after at most retryPolls polls. Garbage is collected after collectPolls, and if that
-// fails, after recollectPolls.
+// These are multiples of the interval Options.Poll. What has failed is tried again after at most retryPolls. Garbage is
+// collected after collectPolls, and if that fails, after recollectPolls.
 const (
 	retryPolls     = 10
 	collectPolls   = 24 * 60
@@ -45,7 +45,8 @@ func (s *Store) round(ctx context.Context) error {
 	return err
 }
 
-// noteRound notes the result of a round, and plans the next one if that should precede the poll.
+// noteRound records the result of a round of syncing, and schedules a retry if one is needed before the next regular
+// round.
 func (s *Store) noteRound(ctx context.Context, err error) {
 	s.failure, s.interrupted = nil, false
 	switch {
@@ -67,7 +68,7 @@ func (s *Store) noteRound(ctx context.Context, err error) {
 	}
 }
 
-// fullRound is a round for which a user waits. It tries everything again.
+// fullRound runs a round of syncing for which a user waits. It retries at once all that has failed before.
 func (s *Store) fullRound(ctx context.Context) error {
 	s.retryAt, s.rewrite = time.Time{}, retryPlan{}
 	return s.round(ctx)
@@ -80,7 +81,7 @@ func (s *Store) work(ctx context.Context, retry bool) error {
 	if err := s.refresh(ctx); err != nil {
 		return err
 	}
-	if errors.Is(s.failure, backend.ErrAway) { // it is back, and the round may be long
+	if errors.Is(s.failure, backend.ErrAway) { // the store is reachable again, and the round may be long
 		s.failure = nil
 	}
 	if err := s.exchange(ctx, retry); err != nil {
@@ -94,11 +95,11 @@ func (s *Store) work(ctx context.Context, retry bool) error {
 	return s.sweep(ctx)
 }
 
-// maxHeads is how many heads an exchange writes at most, apart from those of a long transfer.
+// maxHeads is how many heads one call of exchange writes at most, apart from those of a long transfer.
 const maxHeads = 8
 
 // exchange plays the new heads and writes this machine's, until nothing is left to write. It lists the heads after each
-// write: another machine may have withdrawn a pack on which the new head relies.
+// write: another machine may be about to delete a pack on which the new head relies.
 func (s *Store) exchange(ctx context.Context, retry bool) error {
 	s.bulk = s.newPacker(ctx)
 	defer func() {
@@ -136,8 +137,8 @@ func (s *Store) exchange(ctx context.Context, retry bool) error {
 	return errors.New("the store does not keep what is written to it: check its disk or its provider")
 }
 
-// step presents the snapshots that are due to the replica, and writes at most one of this machine's. first and retry
-// are as for write.
+// step presents the snapshots that are due to the replica, and writes at most one of this machine's. Unless first is
+// set, new changes may be left to the next round. With retry, failed downloads and uploads are tried again.
 func (s *Store) step(ctx context.Context, first, retry bool) (wrote bool, err error) {
 	if stop := s.stopped(); stop != nil {
 		s.interrupted = false

@@ -25,7 +25,7 @@ type change struct {
 	earlier []format.Earlier
 }
 
-// changedPacks returns the packs that only one of this machine's last head and its next one offers.
+// changedPacks returns the packs that this machine's next head adds to those of its last one, or drops from them.
 func (s *Store) changedPacks() (ids []format.ID) {
 	own := s.own()
 	for id := range s.withdrawn {
@@ -68,8 +68,8 @@ func joinFrom(refs []format.SegmentRef) int {
 	return from
 }
 
-// mostlyObsolete reports whether more than half of the records in this machine's segments would be obsolete after c. c
-// must not drop a pack.
+// mostlyObsolete reports whether later records would have replaced more than half of those in this machine's segments,
+// once c is appended. c must not drop a pack.
 func (s *Store) mostlyObsolete(c *change) bool {
 	const slack = 256 // records for which a rewrite is not worth its requests
 	own, root := s.own(), s.mirror.Root()
@@ -111,7 +111,7 @@ func (s *Store) putChange(ctx context.Context, c *change, entry func(path string
 	return refs, err
 }
 
-// join adds to c the records of some of this machine's segments.
+// join adds to c the records of this machine's segments refs, so that the new segment can replace them.
 func (s *Store) join(ctx context.Context, c *change, refs []format.SegmentRef) error {
 	for _, ref := range refs {
 		segment, err := s.reader().segment(ctx, s.self, ref)
@@ -159,7 +159,8 @@ func (s *Store) everything(fresh map[merkle.Hash]merkle.BlockList, ended []forma
 	return c
 }
 
-// emit writes the records of a change, with the values of a tree and its packs.
+// emit writes the records of a change to out. entry returns the entry of a path, and offered the pack with an ID, or
+// nil for a pack that is dropped.
 func (c *change) emit(out *format.Splitter, entry func(path string) *merkle.Entry, offered func(format.ID) *pack) (err error) {
 	slices.Sort(c.paths)
 	for _, path := range slices.Compact(c.paths) {

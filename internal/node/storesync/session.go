@@ -91,7 +91,7 @@ func (l *link) RTT() time.Duration           { return time.Millisecond }
 func (l *link) Room() int                    { return math.MaxInt }
 func (l *link) Keepalives() (uint64, uint64) { return 0, 0 }
 
-// Has reports whether a search would find a content. See session.Peer.MayHave.
+// Has reports whether the store knows the blocks of a content. See session.Peer.MayHave.
 func (l *link) Has(content merkle.Hash) bool { return l.source.s.list(content) != nil }
 
 func (l *link) OpenBlocks(context.Context) (io.ReadWriteCloser, error) {
@@ -122,7 +122,7 @@ func (l *link) close() {
 }
 
 // A controlStream is the store's side of the control stream of a play. It never waits for a download. So a slow store
-// delays no answer to a barrier, except for a git repository with files in the feed.
+// delays no answer to a barrier, except for a git repository whose small files are still queued for sending.
 type controlStream struct {
 	*replay
 	conn   *syncproto.Conn
@@ -208,7 +208,7 @@ func (c *controlStream) greet() error {
 	for _, seen := range c.reported {
 		hello.Highest = max(hello.Highest, seen.Of(c.s.self))
 	}
-	hello.Fit() // the root has room for the rest
+	hello.Fit() // the root message that follows has what does not fit
 	return cmp.Or(c.conn.Send(hello), c.conn.Send(&syncproto.Accept{Folder: keys.Folder}), c.sendRoot())
 }
 
@@ -222,7 +222,7 @@ func (c *controlStream) sendRoot() error {
 // maxQueued is how many bytes of announcements may wait for the replica.
 const maxQueued = 4 << 20
 
-// send sends a message when there is room for it.
+// send sends a message, after waiting until at most maxQueued bytes are queued on conn.
 func send(ctx context.Context, conn *syncproto.Conn, m syncproto.Message) error {
 	for conn.Queued() > maxQueued {
 		select {
@@ -303,7 +303,7 @@ func (c *controlStream) announcement(path string, e *merkle.Entry) syncproto.Ann
 	return a
 }
 
-// expect adds some announcements to the total of the download.
+// expect adds the sizes of announced files to the total of the download that the status shows.
 func (c *controlStream) expect(list []syncproto.Announcement) {
 	var bytes int64
 	for i := range list {

@@ -76,7 +76,7 @@ func (f *storedFile) ReadAt(p []byte, off int64) (n int, _ error) {
 	return n, nil
 }
 
-// readBundle adds the contents of its files to an announcement.
+// readBundle reads the small files of a directory's announcement from the store, and adds their contents to it.
 func (src *source) readBundle(a *syncproto.Announcement) error {
 	all := make([]byte, a.Files.Bytes())
 	for _, f := range a.Files {

@@ -29,18 +29,18 @@ type Status struct {
 	Done, Total      int64  // bytes of that activity, except for reading
 	Fetched, ToFetch int64  // bytes of the download, which may go on beside an upload; ToFetch may grow
 
-	Root     merkle.Hash // the State of the replica's tree for which the stored head stands
+	Root     merkle.Hash // the root hash of the tree that this machine's head has
 	Uploaded bool        // the store has that tree, and all of its contents
-	Waiting  Amount      // the contents that it lacks
-	Pending  []string    // the first of their paths
+	Waiting  Amount      // the files whose contents the store lacks
+	Pending  []string    // the first few paths of Waiting
 
-	Size            int64 // bytes of the packs that heads offer, as stored
+	Size            int64 // bytes of the packs that heads list, as stored
 	Objects         int
 	History         control.StoreHistory // may lack the latest versions: see MeasureHistory
 	Listed, Written time.Time            // when the heads were last listed, and this machine's was written
 	Heads           []HeadStatus
 	Missing         int  // files of other machines that are not applied, because the store lacks their contents
-	Stopped         bool // Problems says why
+	Stopped         bool // this machine no longer uses the store; Problems says why
 	Problems        []Problem
 }
 
@@ -61,7 +61,7 @@ type HeadStatus struct {
 	Files  int
 	Bytes  int64
 	Self   bool
-	Played bool // the replica has all of it that counts
+	Played bool // the replica has applied the snapshot, and no content was missing
 }
 
 // A Problem is something that the user should know. Remedy is empty if Cause names it.
@@ -107,7 +107,7 @@ func (s *Store) advance(bytes int64) {
 	})
 }
 
-// packBytes returns the stored size of the packs that heads offer, and the number of all objects that heads name.
+// packBytes returns the stored size of the packs that the heads in use list, and the number of all their objects.
 func (s *Store) packBytes() (bytes int64, objects int) {
 	for _, v := range s.offering() {
 		objects += 1 + len(v.head.AllSegments()) + len(v.packs)
@@ -116,7 +116,7 @@ func (s *Store) packBytes() (bytes int64, objects int) {
 	return bytes, objects
 }
 
-// publish updates the status from the state, and logs the problems that are new.
+// publish updates the Status that other goroutines read, and logs the problems that are new.
 func (s *Store) publish() {
 	var heads []HeadStatus
 	for _, node := range merkle.SortedNodes(s.views) {
@@ -179,14 +179,15 @@ func (s *Store) problems() (list []Problem) {
 			})
 		}
 	}
-	// A file that has been due for a shorter time is probably just being saved.
+	// A file that has waited less than half a polling interval for its upload is probably just being saved.
 	if len(s.due) > 0 && !s.unfinished && time.Since(s.dueSince) > s.o.Poll/2 {
 		list = append(list, s.notUploaded())
 	}
 	return list
 }
 
-// headProblems describes the heads that are missing or do not count.
+// headProblems describes the heads that are missing, unreadable or not signed by a member, and the machines that have
+// moved to another address.
 func (s *Store) headProblems() (list []Problem) {
 	list = s.noticeProblems()
 	for _, node := range merkle.SortedNodes(s.broken) {

@@ -19,8 +19,8 @@ import (
 // The steps are those of collect.go, but a pack is withdrawn by listing it as damaged in a copy of the last head, which
 // needs no new segment. If no pack is spare, earlier versions are dropped (evict.go).
 
-// writeFailed handles the error of a write, and returns the results for write. If the store is full and room can be
-// made, it returns true and nil, so that the exchange tries again. lists are the block lists that the write has read.
+// writeFailed handles the error of a write to the store. If the store is full and room can be made, it returns true and
+// nil, so that the write is tried again. lists are the block lists that the write has read.
 func (s *Store) writeFailed(ctx context.Context, cause error, lists map[merkle.Hash]merkle.BlockList) (again bool, _ error) {
 	if !errors.Is(cause, backend.ErrFull) {
 		return false, cause
@@ -40,7 +40,8 @@ func (s *Store) writeFailed(ctx context.Context, cause error, lists map[merkle.H
 	return true, nil
 }
 
-// makeRoom deletes what failed writes have left, and the spare packs. It reports whether it has deleted a pack.
+// makeRoom frees space in a full store. It deletes what failed writes have left, and this machine's packs that have no
+// needed block, dropping earlier versions if necessary. It reports whether it has deleted a pack.
 func (s *Store) makeRoom(ctx context.Context, lists map[merkle.Hash]merkle.BlockList) (freed bool, _ error) {
 	if err := s.refresh(ctx); err != nil {
 		return false, err
@@ -73,8 +74,8 @@ func (s *Store) makeRoom(ctx context.Context, lists map[merkle.Hash]merkle.Block
 
 func (s *Store) mayDelete() bool { return s.stopped() == nil && s.knowsAllHeads() }
 
-// shrinkHistory returns the keys of the blocks that the history may keep. If no pack is spare with the whole history,
-// it drops need bytes of earlier versions, and doubles that amount until one is.
+// shrinkHistory returns the keys of the blocks that the history may keep in a full store. If no pack can be deleted
+// while the whole history stays, it drops need bytes of earlier versions, and doubles that amount until one can.
 func (s *Store) shrinkHistory(kept map[merkle.Hash]bool, need int64) (history map[merkle.Hash]bool) {
 	choice := s.chooseHistory(kept)
 	before, size := choice.Size()
@@ -105,7 +106,7 @@ func (s *Store) bytesToUpload(lists map[merkle.Hash]merkle.BlockList) int64 {
 	return bytes
 }
 
-// sparePacks returns this machine's packs that have no block of either set.
+// sparePacks returns this machine's packs that can be deleted, because none of their blocks is in kept or history.
 func (s *Store) sparePacks(kept, history map[merkle.Hash]bool) (spare []*pack) {
 	packs := maps.Clone(s.local.loose)
 	maps.Copy(packs, s.own().packs)
@@ -118,9 +119,10 @@ func (s *Store) sparePacks(kept, history map[merkle.Hash]bool) (spare []*pack) {
 	return spare
 }
 
-// withdrawSpare writes a head that lists the spare packs as damaged. If the store has no room even for that head, it
-// deletes the packs one by one until it has. That is safe, because no other machine can have written a head that needs
-// them while the store was full. One that does so right afterwards uploads the blocks again.
+// withdrawSpare writes a head that lists unneeded packs as damaged, so that other machines stop relying on them. If the
+// store has no room even for that head, it deletes the packs one by one until it has. That is safe, because no other
+// machine can have written a head that needs them while the store was full. One that does so right afterwards uploads
+// the blocks again.
 func (s *Store) withdrawSpare(ctx context.Context, spare []*pack) (freed bool, _ error) {
 	defer s.reindex()
 	h := new(*s.own().head)
@@ -143,7 +145,7 @@ func (s *Store) withdrawSpare(ctx context.Context, spare []*pack) (freed bool, _
 	}
 }
 
-// deleteUnoffered deletes those of some packs that this machine's snapshot does not list.
+// deleteUnoffered deletes those of some packs that this machine's head does not list, or lists as damaged.
 func (s *Store) deleteUnoffered(ctx context.Context, packs []*pack) (freed bool, _ error) {
 	defer s.reindex()
 	for _, p := range packs {

@@ -28,10 +28,10 @@ type Options struct {
 	Log      *slog.Logger
 	Received func() uint64 // counts the bytes that the backend has received, for the progress; it may be nil
 
-	// Suspension returns why a member is refused for now, or nil. It may be nil itself.
+	// Suspension returns why this machine refuses to sync with a member for now, or nil. It may be nil itself.
 	Suspension func(node string) error
 
-	Poll  time.Duration // between two listings; zero: a minute
+	Poll  time.Duration // the interval at which the store is checked for new heads; zero: a minute
 	Quiet time.Duration // how long steady work has to pause before an early round; zero: 10 seconds
 }
 
@@ -57,7 +57,7 @@ type Store struct {
 	retryAt  time.Time // when the next round tries again what has failed
 	waiting  int       // paths that waited for a content in the last round
 	failure  error     // of the last round
-	again    retryPlan // when to run the next round ahead of the poll
+	again    retryPlan // when to retry ahead of the next regular round
 
 	mu             sync.Mutex
 	status         Status
@@ -73,7 +73,7 @@ type request struct {
 // errEnded is the result of a request that Run has not finished.
 var errEnded = errors.New("the store is no longer in use")
 
-// New returns a Store. It reads o.Dir, and makes no request.
+// New returns a Store. It reads o.Dir, and does not contact the store.
 func New(o Options) (*Store, error) {
 	o.Poll, o.Quiet = cmp.Or(o.Poll, time.Minute), cmp.Or(o.Quiet, 10*time.Second)
 	local, err := openLocal(o.Dir, o.Replica.Node())
@@ -94,7 +94,8 @@ func New(o Options) (*Store, error) {
 	return s, nil
 }
 
-// Run runs rounds until ctx ends. It returns nil: whatever goes wrong is shown by Status, and tried again.
+// Run syncs with the store repeatedly until ctx ends. It returns nil: whatever goes wrong is shown by Status, and tried
+// again.
 func (s *Store) Run(ctx context.Context) error {
 	defer close(s.ended)
 	var watching sync.WaitGroup
@@ -118,7 +119,8 @@ func (s *Store) Run(ctx context.Context) error {
 	return nil
 }
 
-// awaitWork waits for a request, for the next poll or try, or until a change is due.
+// awaitWork returns the next work for Run: another goroutine's request, or a round of syncing once the polling interval
+// has passed, a retry is due, or a change is to be uploaded.
 func (s *Store) awaitWork(ctx context.Context) request {
 	poll, again := time.After(timers.UntilTick(s.o.Poll)), s.again.timer()
 	for {
@@ -165,14 +167,14 @@ func (s *Store) callOnce(ctx context.Context, do func(context.Context) error) er
 	}
 }
 
-// Wake has a round begin soon.
+// Wake makes the Store sync soon, without waiting for the polling interval.
 func (s *Store) Wake() { s.wake.raise() }
 
 // uploadTries is how many rounds Sync runs for a file that changes while it is uploaded.
 const uploadTries = 5
 
-// Sync runs a round. It returns nil when the replica has all that can be read from the store, and the store has this
-// machine's head with its contents. That has the changes that were published before the call.
+// Sync syncs with the store once. It returns nil when the replica has all that can be read from the store, and the
+// store has this machine's head with its contents. That head has the changes that were published before the call.
 func (s *Store) Sync(ctx context.Context) error {
 	if stamp, err := s.o.Replica.LastOwnChange(ctx); err == nil {
 		s.want(stamp)
@@ -191,7 +193,7 @@ func (s *Store) Sync(ctx context.Context) error {
 }
 
 // Flush uploads what the store lacks, small changes first. Downloads and other work wait meanwhile. If nothing is
-// lacking, it makes no request.
+// lacking, it does not contact the store.
 func (s *Store) Flush(ctx context.Context) error {
 	if stored, err := s.isStored(ctx); stored || err != nil {
 		return err
@@ -202,7 +204,7 @@ func (s *Store) Flush(ctx context.Context) error {
 	s.interrupt.raise()
 	s.thisMaintenance.interrupt()
 	err := s.callOnce(ctx, func(ctx context.Context) error {
-		if s.failure != nil { // the round may not get that far
+		if s.failure != nil { // the round may fail before it updates the status
 			s.assess(ctx)
 		}
 		if stored, err := s.isStored(ctx); stored || err != nil {
@@ -223,7 +225,7 @@ func (s *Store) isStored(ctx context.Context) (bool, error) {
 	return err == nil && status.Uploaded && status.Root == root.State, err
 }
 
-// Collect runs a round with the daily collection of garbage.
+// Collect syncs with the store, and runs the daily garbage collection now.
 func (s *Store) Collect(ctx context.Context) error {
 	return s.call(ctx, func(ctx context.Context) error {
 		s.local.Collected = time.Time{}
@@ -231,8 +233,8 @@ func (s *Store) Collect(ctx context.Context) error {
 	})
 }
 
-// Resume goes on with a store after a writer was removed, or a clone was seen. It also accepts that heads are missing
-// or older than before.
+// Resume uses the store again after a machine was removed, or another one has written under this node's ID. It also
+// accepts that heads are missing or older than before.
 func (s *Store) Resume(ctx context.Context) error {
 	return s.call(ctx, func(ctx context.Context) error {
 		if err := s.accept(ctx); err != nil {

@@ -12,7 +12,7 @@ import (
 
 // This file finds out whether removing the store would lose data, for "resonate store remove".
 
-// Unfetched fetches what the store has, and describes what may still be lost with it.
+// Unfetched fetches what the store has, and describes what would still be lost if the store were removed.
 func (s *Store) Unfetched(ctx context.Context) ([]Problem, error) {
 	var list []Problem
 	err := s.call(ctx, func(ctx context.Context) (err error) {
@@ -46,9 +46,9 @@ func (s *Store) unfetchedProblems(ctx context.Context) ([]Problem, error) {
 			return nil, err
 		}
 		paths := slices.Clone(v.unfetched)
-		if s.isRetired(node) { // formerProblems has the others
+		if s.isRetired(node) { // formerProblems has reported the versions that were never fetched
 			paths = s.notOnDisk(v, v.tree.Paths(), isStored)
-		} else if v.missing > 0 { // its pack may only be late, or refused
+		} else if v.missing > 0 { // its pack may only be late, or its download denied
 			paths = append(paths, v.example)
 		}
 		if len(paths) > 0 {

@@ -50,8 +50,8 @@ func (s *Store) isReadable(key merkle.Hash) bool {
 	return p != nil && s.refused[p.name] == nil
 }
 
-// refusedAlone returns the refusedPack in err, provided that the heads can still be listed. Otherwise the whole store
-// is failing, and it returns nil.
+// refusedAlone returns the failed download of a single pack that err describes, provided that the heads can still be
+// listed. Otherwise the whole store is failing, and it returns nil.
 func (s *Store) refusedAlone(ctx context.Context, err error) *refusedPack {
 	r, ok := errors.AsType[*refusedPack](err)
 	if !ok {
@@ -85,7 +85,7 @@ func (s *Store) skipFailedPack(ctx context.Context, err error) error {
 	return err
 }
 
-// refusedError describes the refused packs, or returns nil.
+// refusedError describes the packs that cannot be downloaded at present, or returns nil.
 func (s *Store) refusedError() error {
 	if len(s.refused) == 0 {
 		return nil
@@ -94,8 +94,8 @@ func (s *Store) refusedError() error {
 	return fmt.Errorf("cannot download some files: %w; %s", s.refused[first], remedyRefused)
 }
 
-// retryPacks makes the next plays request the refused packs again. If files were left out, it also surveys the store
-// for the packs that may have been late.
+// retryPacks makes the next plays request the packs again whose downloads have failed. If files were left out, it also
+// lists the store's objects, to see whether missing or incomplete packs have arrived since.
 func (s *Store) retryPacks(ctx context.Context) error {
 	s.reread.at = time.Time{}
 	if len(s.refused) > 0 {
@@ -122,10 +122,12 @@ func (s *Store) loadSound() {
 	}
 }
 
-// saveSound may fail, which costs the next pass only some downloads.
+// saveSound saves which packs this machine could read although others could not. A failure costs the next run only some
+// downloads.
 func (s *Store) saveSound() { _ = statefile.SoundPacks.WriteJSON(s.local.dir, s.sound) }
 
-// complaints returns the packs that other machines could not read. A writer that names its own pack has withdrawn it.
+// complaints returns the packs that other machines could not read. It skips a machine's report of its own pack, which
+// means that the pack is lost or about to be deleted.
 func (s *Store) complaints() map[format.Name]bool {
 	names := make(map[format.Name]bool)
 	for _, h := range s.signed() {
@@ -138,8 +140,8 @@ func (s *Store) complaints() map[format.Name]bool {
 	return names
 }
 
-// refutes reports whether this machine has read a pack that h names as damaged. A complaint that is repeated a day
-// later counts again: the copy that its writer sees may stay bad.
+// refutes reports whether this machine has read a pack that h lists as damaged. A report that is repeated a day later
+// counts again: the copy that the writer of h sees may stay bad.
 func (s *Store) refutes(h *format.Head, n format.Name) bool {
 	read, ok := s.sound[n.String()]
 	return ok && h.Name.Node != n.Node && h.Time.Sub(read) < collectPolls*s.o.Poll
@@ -160,7 +162,8 @@ func (s *Store) noteSound(names ...format.Name) {
 	}
 }
 
-// verifySuspects reads the packs whose blocks would be uploaded again only because of a complaint.
+// verifySuspects reads the packs that were reported as damaged, and whose blocks would be uploaded again only because
+// of that report.
 func (s *Store) verifySuspects(ctx context.Context) error {
 	names, before := s.complaints(), len(s.sound)
 	maps.DeleteFunc(s.sound, func(name string, _ time.Time) bool { n, _ := format.ParseName(name); return !names[n] })
@@ -196,8 +199,8 @@ func (s *Store) verifySuspects(ctx context.Context) error {
 	return nil
 }
 
-// isUntriedSoleSource reports whether n is a pack that this machine has not tried, and that has a block which no other
-// offers.
+// isUntriedSoleSource reports whether n is a pack that this machine has not tried to read, and that has a block which
+// is in no sound pack.
 func (s *Store) isUntriedSoleSource(n format.Name) bool {
 	v := s.views[n.Node]
 	tried := s.failed[n] != nil || s.refused[n] != nil || !s.sound[n.String()].IsZero()

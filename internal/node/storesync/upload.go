@@ -26,13 +26,13 @@ type upload struct {
 	buffer []byte
 }
 
-// These end a slice of an upload that is to be continued.
+// These errors end one time slice of a long upload, which is continued later.
 var (
 	errOutOfTime  = errors.New("time for a head")
 	errNewerFirst = errors.New("newer changes go first")
 )
 
-// flushSlice is the length of a slice during a Flush, which may be given up at any time.
+// flushSlice is how long an upload runs between two heads during Store.Flush, which may be given up at any time.
 const flushSlice = time.Second
 
 func (s *Store) newUpload(p *packer, lists map[merkle.Hash]merkle.BlockList) *upload {
@@ -66,7 +66,7 @@ func (s *Store) upload(ctx context.Context, paths []string, lists map[merkle.Has
 	return true, err
 }
 
-// hasChanged reports whether the mirror has another version of a path than this machine's head.
+// hasChanged reports whether the replica's tree has another version of a path than this machine's head.
 func (s *Store) hasChanged(path string) bool { return s.mirror.State(path) != s.own().tree.State(path) }
 
 // showUpload shows the upload of paths in the status until end is called.
@@ -80,9 +80,9 @@ func (s *Store) showUpload(paths []string) (end func()) {
 	return end
 }
 
-// slice uploads files for about half a poll, and returns errOutOfTime if some are left. The caller then writes a head,
-// so that other machines get the files that are complete. Small files go first. If any of them were uploaded, the slice
-// ends before the first large file. slice does not update the index.
+// slice uploads files for about half of Options.Poll, and returns errOutOfTime if some are left. The caller then writes
+// a head, so that other machines get the files that are complete. Small files go first. If any of them were uploaded,
+// it stops before the first large file. It does not update the index of blocks.
 func (u *upload) slice(ctx context.Context, paths []string) error {
 	if u.until = time.Now().Add(u.s.o.Poll / 2); u.s.isFlushing() {
 		u.until = time.Now().Add(flushSlice)
@@ -117,7 +117,8 @@ func (u *upload) finish(ctx context.Context) error {
 	return u.await(ctx, 0)
 }
 
-// await waits until at most n packs are under way, or the slice ends. After a failure it waits for all.
+// await waits until at most n packs are being uploaded, or the time until the next head is over. After a failure it
+// waits for all.
 func (u *upload) await(ctx context.Context, n int) error {
 	p := u.packer
 	for p.running > n || p.running > 0 && p.err != nil {

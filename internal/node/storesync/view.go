@@ -14,8 +14,8 @@ import (
 	"resonate/merkle"
 )
 
-// This file downloads and verifies the objects of the store, and builds the view of a head from its segments. heads.go
-// decides which heads to read.
+// This file downloads and verifies the objects of the store, and decodes a head's segments into a snapshot in memory,
+// called a view. heads.go decides which heads to read.
 
 // A pack is a pack in the store, as its writer describes it.
 type pack struct {
@@ -24,30 +24,30 @@ type pack struct {
 	blocks merkle.BlockList
 }
 
-// A view is a head, with the content of its segments. It is updated for its writer's next head, and so is all that is
-// derived from it.
+// A view is one machine's snapshot in memory: its head, with the decoded content of its segments. It is updated in
+// place for that machine's next head, and so is all that is derived from it.
 type view struct {
 	head    *format.Head
 	tree    merkle.Tree
 	lists   map[merkle.Hash]merkle.BlockList // of the contents that have several blocks
-	packs   map[format.ID]*pack              // that the head offers
+	packs   map[format.ID]*pack              // the packs that the head lists
 	records int                              // entries and blocks in the segments, including those that are replaced
 
-	// base is the oldest head since which the view has lost no pack, block list or earlier version. A cache that was
-	// derived from the view is invalid once base changes.
+	// base is the oldest head since which this decoded snapshot has lost no pack, block list or earlier version. A
+	// cache that was derived from the snapshot is invalid once base changes.
 	base *format.Head
 
-	packBytes  int64   // of packs, as stored
-	packBlocks int     // in packs
-	unindexed  []*pack // added since the last reindex
+	packBytes  int64   // the stored size of all packs
+	packBlocks int     // the number of blocks in all packs
+	unindexed  []*pack // the packs that are not in the index of blocks yet
 
 	earlier       []format.Earlier
-	recorded      map[storehistory.Key]bool // the keys of earlier
-	earlierBlocks int                       // in the lists of earlier, as far as they were known when a record was read
+	recorded      map[storehistory.Key]bool // the keys of the earlier versions
+	earlierBlocks int                       // the blocks of the earlier versions, as far as their lists were known
 
 	versions merkle.Vector // covers the vectors of all live entries
 	expiry   expiry
-	contents contentCounts // nil unless some play lacks a content: see contentsOf
+	contents contentCounts // how many files have each content; nil until a play needs it
 
 	standIns standIns
 	withheld map[string]bool // the files that the writer ignores and does not upload: see withheld.go
@@ -62,7 +62,8 @@ func newView(h *format.Head) *view {
 	}
 }
 
-// basesOf returns the bases of some views, as a set.
+// basesOf returns the set of the snapshots' base heads. If two results are equal, no snapshot has lost a pack, a block
+// list or an earlier version in between.
 func basesOf(views iter.Seq[*view]) map[*format.Head]bool {
 	bases := make(map[*format.Head]bool)
 	for v := range views {
@@ -142,7 +143,8 @@ func (r reader) segment(ctx context.Context, writer merkle.NodeID, ref format.Se
 	return s, blame(name, err)
 }
 
-// pack returns the blocks of a pack. Its error is an unreadable or a refusedPack.
+// pack downloads, decrypts and verifies the blocks of a pack. The error is an *unreadable if the pack is missing or
+// damaged, and otherwise a *refusedPack.
 func (r reader) pack(ctx context.Context, p *pack) (blocks [][]byte, err error) {
 	sealed, err := r.backend.Get(ctx, p.name.String(), format.MaxObject)
 	if err == nil {
@@ -158,8 +160,8 @@ func (r reader) pack(ctx context.Context, p *pack) (blocks [][]byte, err error) 
 	return blocks, err
 }
 
-// view reads the segments of a head. old is a view of the same writer, or nil. If h only adds segments to it, or joins
-// its last ones, the result is old itself. old must not be used after an error.
+// view decodes the segments of a head into a snapshot. old is the same machine's previous snapshot, or nil. If h only
+// adds segments to it, or merges its last ones, old is updated and returned. old must not be used after an error.
 func (r reader) view(ctx context.Context, h *format.Head, old *view) (*view, error) {
 	v := old
 	kept, stale, ok := r.rewind(old, h)
@@ -196,7 +198,8 @@ func (r reader) view(ctx context.Context, h *format.Head, old *view) (*view, err
 	return v, nil
 }
 
-// addLists adds the block lists that end in a segment.
+// addLists adds to lists the block lists whose last part is in segment. parts collects the lists that span several
+// segments.
 func addLists(lists map[merkle.Hash]merkle.BlockList, segment *format.Segment, parts *format.Joiner) error {
 	for _, part := range segment.Lists {
 		list, err := parts.Add(part)
@@ -285,7 +288,8 @@ func (v *view) setPack(p format.PackIndex) {
 	v.packBytes, v.packBlocks = v.packBytes+p.Size, v.packBlocks+len(p.Blocks)
 }
 
-// names reports whether an object is the head of v, one of its segments, or a pack that it offers. v may be nil.
+// names reports whether an object belongs to the snapshot v: it is its head, one of its segments, or a pack that it
+// lists. v may be nil.
 func (v *view) names(n format.Name) bool {
 	switch {
 	case v == nil || n.Node != v.head.Name.Node:

@@ -48,7 +48,7 @@ func (s *Store) writeWithdrawal(ctx context.Context, w *replica.Withdrawal) erro
 			s.mirror.Remove(path)
 		}
 	}
-	uploaded := make(map[string]*merkle.Entry) // it stands in for a later version that the store never got
+	uploaded := make(map[string]*merkle.Entry) // these are used where the store never got a file's last version
 	for _, r := range own.earlier {
 		if r.Deleted && !r.Until.Before(w.Began) {
 			uploaded[r.Path] = r.Entry
@@ -66,7 +66,7 @@ func (s *Store) writeWithdrawal(ctx context.Context, w *replica.Withdrawal) erro
 	if len(c.paths) == 0 {
 		return nil
 	}
-	s.notOffered(c.paths, c.lists) // for the block lists
+	s.notOffered(c.paths, c.lists) // this adds the block lists to c.lists
 	h := new(*own.head)
 	h.Root, h.Time = s.mirror.Root().State, time.Now()
 	return s.commit(ctx, h, c, own.standIns, own.withheld)

@@ -17,9 +17,9 @@ import (
 // withholds reports whether the content of a file is not uploaded: it is ignored here, or on the machines that have it.
 func (s *Store) withholds(path string) bool { return s.notServed[path] || s.o.Replica.Ignores(path) }
 
-// disclose tells the replica that the names in the mirror are about to be stored, so that it can no longer remove them
-// silently. It returns errNewerFirst if the replica has removed some while the contents were uploaded: the mirror must
-// then be exported again, or the head would reveal ignored names.
+// disclose tells the replica that the file names in its tree are about to be stored, so that it can no longer remove
+// them silently. It returns errNewerFirst if the replica has removed some while the contents were uploaded: the tree
+// must then be copied again, or the head would reveal ignored names.
 func (s *Store) disclose(ctx context.Context) error {
 	current, err := s.o.Replica.Disclose(ctx)
 	if err == nil && !current {
@@ -28,8 +28,8 @@ func (s *Store) disclose(ctx context.Context) error {
 	return err
 }
 
-// nextWithheld returns the withheld paths of the next head: the lacking files that are ignored, and the other ignored
-// files of their units.
+// nextWithheld returns the paths that the next head lists as not uploaded on purpose: the ignored files in lacking, and
+// the other ignored files of their repositories and databases.
 func (s *Store) nextWithheld(lacking []string) map[string]bool {
 	units, withheld := make(map[appfiles.Unit]bool), make(map[string]bool)
 	for _, path := range lacking {
@@ -48,7 +48,7 @@ func (s *Store) nextWithheld(lacking []string) map[string]bool {
 	return withheld
 }
 
-// pathsOfUnits returns the paths of a tree that belong to some units by their names.
+// pathsOfUnits returns the paths of a tree that, judged by their names, belong to the given repositories and databases.
 func pathsOfUnits(tree *merkle.Tree, units map[appfiles.Unit]bool) (paths []string) {
 	for u := range units {
 		candidates := slices.Values(appfiles.DatabaseFiles(u.Root))
@@ -64,7 +64,8 @@ func pathsOfUnits(tree *merkle.Tree, units map[appfiles.Unit]bool) (paths []stri
 	return paths
 }
 
-// putWithheld stores withheld paths unless the last head has the same, and returns their segments.
+// putWithheld stores the list of ignored paths whose contents are not uploaded, unless the last head has the same list.
+// It returns the segments with the list.
 func (s *Store) putWithheld(ctx context.Context, next map[string]bool) ([]format.SegmentRef, error) {
 	if own := s.own(); maps.Equal(next, own.withheld) && !s.hasDamagedSegment() {
 		return own.head.Withheld, nil

@@ -29,19 +29,19 @@ type writeState struct {
 	mirror     merkle.Tree        // a copy of the replica's tree
 	lacking    []string           // the files of the stored tree whose contents are not in the store
 	due        []string           // the files in lacking that are not ignored here
-	notServed  map[string]bool    // as replica.Replica.NotServed has last returned them
+	notServed  map[string]bool    // files that this machine lacks because the nodes with them ignore them
 	dueSince   time.Time          // when the first file in due was found
-	refusal    error              // why the store took nothing in the last round: it is full, or read-only
+	refusal    error              // why the store refused the last write: full, read-only or denied
 	checked    int                // index.losses when lacking was computed; -1 forces a full check
 	unfinished bool               // the last upload was interrupted, and has files left
 	total      int64              // bytes of the upload, since it began
 	rate       float64            // bytes of blocks a second, of the last large pack; zero: unknown
-	withdrawn  map[format.ID]bool // the packs that are to be deleted
+	withdrawn  map[format.ID]bool // this machine's packs that are marked for deletion
 
 	bulk       *packer                          // uploads in the background during one call of exchange
 	listsAhead map[merkle.Hash]merkle.BlockList // the block lists that were read ahead for the next write
 	urgent     bool                             // long work was interrupted for the next write
-	overtook   bool                             // the last write has uploaded only small changes
+	overtook   bool                             // the last write uploaded small changes ahead of a long upload
 	rewrite    retryPlan                        // when to retry a failed write
 }
 
@@ -70,7 +70,7 @@ func (s *Store) hasLostChanges(here merkle.Vector) bool {
 // unless they are urgent, so that a busy folder cannot keep the round from ending. With retry, write also retries the
 // files that earlier writes could not upload.
 func (s *Store) write(ctx context.Context, first, retry bool) (wrote bool, _ error) {
-	// An interrupt makes this write urgent during a Flush, or if a due change waits behind an unfinished upload.
+	// An interrupt makes this write urgent during Store.Flush, or if a new change waits behind an unfinished upload.
 	if s.interrupt.take() && (s.isFlushing() || s.unfinished && s.overdue()) {
 		s.urgent = true
 	}
@@ -124,7 +124,7 @@ func (s *Store) write(ctx context.Context, first, retry bool) (wrote bool, _ err
 	// Store the head if it says anything new, or if the last one is unusable.
 	if wrote = news || differs(h, own.head) || s.hasNewFinal() || s.historyIsOutdated() || s.mustReplace(); wrote {
 		if err := s.commit(ctx, h, c, earlier, withheld); err != nil {
-			if now := s.own(); now == nil || now.head == h { // the head is stored, and may lack files that s.lacking has not
+			if now := s.own(); now == nil || now.head == h { // the head is stored, and s.lacking may be outdated
 				s.checked = -1
 			}
 			s.restartBulk(ctx)
@@ -134,7 +134,8 @@ func (s *Store) write(ctx context.Context, first, retry bool) (wrote bool, _ err
 	return wrote, s.noteStored(root.State, lacking, finished)
 }
 
-// noteStored notes that the store has the mirror, except for the contents of some files.
+// noteStored records that the store has the replica's tree with the given root, except for the contents of the files in
+// lacking.
 func (s *Store) noteStored(root merkle.Hash, lacking []string, finished bool) error {
 	due := s.withoutIgnored(lacking)
 	if len(s.due) == 0 || !slices.Contains(due, s.due[0]) {
@@ -152,7 +153,7 @@ func (s *Store) withoutIgnored(paths []string) []string {
 	return slices.DeleteFunc(slices.Clone(paths), s.withholds)
 }
 
-// notUploaded is the problem of the files in s.due.
+// notUploaded describes, for the user, the files whose contents should be in the store and could not be uploaded.
 func (s *Store) notUploaded() Problem {
 	return Problem{
 		"cannot upload " + someFiles(len(s.due), s.due[0]) + " because the synced content is changing, held, " +
@@ -167,7 +168,8 @@ const (
 	exportPause = 250 * time.Millisecond
 )
 
-// export updates the mirror, and returns its root and the paths at which it differs from the stored tree.
+// export updates s.mirror, the copy of the replica's tree. It returns the root, and the paths at which the copy differs
+// from this machine's head.
 func (s *Store) export(ctx context.Context) (root *syncproto.Root, changed []string, err error) {
 	for try := 1; ; try++ {
 		root, _, err = s.o.Replica.Export(ctx, &s.mirror)
@@ -177,8 +179,8 @@ func (s *Store) export(ctx context.Context) (root *syncproto.Root, changed []str
 	}
 }
 
-// supply uploads the contents that the mirror needs and no head offers, and adds to c the block lists that this
-// machine's segments lack. It returns the files that are still not in the store, and whether it has tried all.
+// supply uploads the contents that the replica's tree needs and the store lacks, and adds to c the block lists that
+// this machine's segments lack. It returns the files that are still not in the store, and whether it has tried all.
 func (s *Store) supply(ctx context.Context, c *change, retry bool) (lacking []string, finished bool, err error) {
 	paths, known := c.paths, s.lacking
 	if s.checked != s.index.losses {
@@ -204,8 +206,8 @@ func (s *Store) supply(ctx context.Context, c *change, retry bool) (lacking []st
 	return lacking, finished, nil
 }
 
-// notOffered returns the paths whose contents have a block that no head offers. lists has the block lists that were
-// just read. notOffered adds the lists that it finds in the store, so that this machine's head has its own copies.
+// notOffered returns the paths whose contents have a block that is in no usable pack. lists has the block lists that
+// were just read. notOffered adds the lists that it finds in the store, so that this machine's head has its own copies.
 func (s *Store) notOffered(paths []string, lists map[merkle.Hash]merkle.BlockList) (lacking []string) {
 	for _, path := range paths {
 		e := s.mirror.Get(path)
@@ -234,7 +236,7 @@ func (s *Store) emptyHead() *format.Head {
 // it, however long its first download takes.
 func (s *Store) introduce(ctx context.Context) error { return s.putHead(ctx, s.emptyHead()) }
 
-// nextHead returns the head for a snapshot of the mirror, without the segments that store its entries.
+// nextHead returns the head for a snapshot of the replica's tree, without the segments that store its entries.
 func (s *Store) nextHead(root *syncproto.Root) *format.Head {
 	h := s.emptyHead()
 	h.Root, h.Known, h.Horizon, h.Members = s.mirror.Root().State, root.Members, root.Horizon, s.o.Replica.Members().Encode()
@@ -298,7 +300,7 @@ func (s *Store) putHead(ctx context.Context, h *format.Head) error {
 		return err
 	}
 	// The number is saved before the upload. If the head arrived but the answer was lost, the next listing would
-	// otherwise show an unknown head under this node's ID, which is taken for a clone's.
+	// otherwise show an unknown head under this node's ID, which would be taken for that of a copied node.
 	s.local.Numbers[s.self.String()] = number
 	if err := s.local.save(); err != nil {
 		return err

@@ -20,10 +20,10 @@ import (
 type Lock struct {
 	Scopes []locking.Scope // its names: more than one during a rename
 	Token  locking.Token
-	Free   bool // it is valid without a session
+	Free   bool // it stays valid without a session with the lock service
 	Waits  bool // a new name is not locked yet, so the rename must not be published
 
-	CheckedOut []locking.Scope // the names that no other node can lock before Until, wherever this one is
+	CheckedOut []locking.Scope // the names that no other node can lock before Until, even while this one is offline
 	Until      time.Time
 }
 
@@ -37,7 +37,7 @@ type LocalLocks struct {
 	byScope map[locking.Scope][]*Lock
 	waiting []*Lock
 	watched map[string]*watch  // the locked paths, and the directories above them
-	byInode map[uint64][]Trace // nil: it has to be built
+	byInode map[uint64][]Trace // the watched paths by inode; nil: it has to be rebuilt
 }
 
 // A watch is a locked path, or a directory above one. Renaming it moves locks.
@@ -46,7 +46,7 @@ type watch struct {
 	seen  index.Disk // what was last found there; it may have no record yet
 }
 
-// A Trace is a file or directory that was at a watched path.
+// A Trace is a file or directory that was at a locked path, or above one.
 type Trace struct {
 	Path string
 	Disk index.Disk
@@ -154,7 +154,7 @@ func (o *LocalLocks) Watches(path string) bool {
 	return o.watched[path] != nil
 }
 
-// Saw records the file that a scan has found at a watched path, so that Traces can find it after a rename.
+// Saw records the file that a scan has found at a locked path or above one, so that Traces can find it after a rename.
 func (o *LocalLocks) Saw(path string, d index.Disk) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -163,7 +163,8 @@ func (o *LocalLocks) Saw(path string, d index.Disk) {
 	}
 }
 
-// Traces returns the watched paths at which an inode was recorded or last seen. recorded returns the record of a path.
+// Traces returns the locked paths, and directories above them, at which an inode was recorded or last seen. recorded
+// returns the record of a path.
 func (o *LocalLocks) Traces(inode uint64, recorded func(string) index.Disk) []Trace {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -205,7 +206,8 @@ func (o *LocalLocks) follows(s locking.Scope, unavailable bool) bool {
 	})
 }
 
-// Delays reports whether the change of a path waits until a lock has followed a rename.
+// Delays reports whether the change of a path must wait, because a locked file was renamed and its new name is not
+// locked yet. unavailable says that locks cannot be had at present.
 func (o *LocalLocks) Delays(path string, unavailable bool) bool {
 	return o.follows(locking.Scope{Kind: locking.OnePath, Path: path}, unavailable)
 }

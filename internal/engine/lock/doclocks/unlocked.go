@@ -15,9 +15,9 @@ import (
 type UnlockedRenames struct {
 	Own func() []*reconcile.MoveNote // the notes of this node's renames
 
-	kept  map[string]bool       // the old names that a lock's holder has kept
-	last  time.Time             // when the last of those was announced
-	notes []*reconcile.MoveNote // when the first was: they may expire meanwhile
+	kept  map[string]bool       // the old names that a lock's holder has restored
+	last  time.Time             // when the last restored name was announced
+	notes []*reconcile.MoveNote // this node's renames at the first restored name; they may expire later
 }
 
 func nameAfter(n *reconcile.MoveNote, path string) string {
@@ -27,7 +27,7 @@ func nameAfter(n *reconcile.MoveNote, path string) string {
 	return path
 }
 
-// Kept records that the holder of a lock has kept a path that this node has deleted, perhaps by a rename.
+// Kept records that the holder of a lock has restored a path that this node has deleted, perhaps by a rename.
 func (u *UnlockedRenames) Kept(path string, now time.Time) {
 	if u.kept == nil {
 		u.kept, u.notes = make(map[string]bool), u.Own()
@@ -44,11 +44,13 @@ func (u *UnlockedRenames) renames() []*reconcile.MoveNote {
 	return slices.CompactFunc(list, func(a, b *reconcile.MoveNote) bool { return a.Path == b.Path })
 }
 
-// KeptSince returns the time of the last call of Kept, or zero if TakeKept has been called since.
+// KeptSince returns when a lock's holder last restored a path that this node had deleted. It is zero if TakeKept has
+// been called since.
 func (u *UnlockedRenames) KeptSince() time.Time { return u.last }
 
-// TakeKept returns the renames to undo, as pairs of the old and the current name, and forgets the kept paths. An old
-// name can appear several times, if it was restored and renamed again. Directories come before their contents.
+// TakeKept returns the renames to undo, as pairs of the old and the current name, and forgets the paths that lock
+// holders have restored. An old name can appear several times, if it was restored and renamed again. Directories come
+// before their contents.
 func (u *UnlockedRenames) TakeKept() (moved [][2]string) {
 	renames := u.renames()
 	for path := range u.kept {

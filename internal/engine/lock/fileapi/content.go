@@ -18,13 +18,14 @@ import (
 	"resonate/syncproto"
 )
 
-// This file receives the body of a put into a temporary file, and prepares that file for the swap in put.go.
+// This file receives the content that a script uploads into a temporary file, and prepares that file for the swap in
+// put.go.
 
 // maxReceiving is how many contents are received at a time: each takes a buffer of some MiB.
 const maxReceiving = 16
 
-// A Content is the body of a script's put: a temporary file on the folder's file system, with its block hashes. Only
-// one goroutine uses it at a time.
+// A Content is a file that a script has uploaded: a temporary file on the folder's file system, with its block hashes.
+// Only one goroutine uses it at a time.
 type Content struct {
 	s      *Server
 	Temp   string // "" once it is in place
@@ -36,8 +37,8 @@ type Content struct {
 	Disk  index.Disk
 }
 
-// Receive reads content into a temporary file. It closes the file, because many puts may wait long for their locks. The
-// caller must call Discard on the result, even after a successful put.
+// Receive reads a script's upload into a temporary file. It closes the file, because many uploads may wait long for
+// their locks. The caller must call Discard on the result, even after a successful Put.
 func (s *Server) Receive(ctx context.Context, content io.Reader) (*Content, error) {
 	select {
 	case s.receiving <- struct{}{}:
@@ -89,7 +90,7 @@ func (c *Content) readInto(f *os.File, content io.Reader) (err error) {
 	return err
 }
 
-// open opens the file again.
+// open opens the temporary file again, which Receive has closed.
 func (c *Content) open() (*os.File, error) {
 	if c.Temp == "" {
 		return nil, errors.New("the file was changed locally right after it was written: upload it again")
@@ -98,8 +99,8 @@ func (c *Content) open() (*os.File, error) {
 	return c.s.Folder.Root.Reopen("put.open", c.Temp)
 }
 
-// Discard removes the temporary file. If the put has moved it into the folder, Discard writes the index's log instead,
-// so that the new version survives a kill once the script has its answer.
+// Discard removes the temporary file. If Put has moved it into the folder, Discard writes the index's log instead, so
+// that the new version survives a kill once the script has its answer.
 func (c *Content) Discard() {
 	_ = c.s.Loop.Do(context.Background(), func() { // else it is removed at the next start
 		switch {
@@ -119,8 +120,8 @@ func DiskError(err error) error {
 	return err
 }
 
-// Inherit copies to a the attributes that a put keeps from the old file: the mode, the owner and the extended
-// attributes. Like a write, it drops setuid, setgid and capabilities.
+// Inherit copies to a the attributes that a script's upload keeps from the file that it replaces: the mode, the owner
+// and the extended attributes. Like a write, it drops setuid, setgid and capabilities.
 func Inherit(a *merkle.Attributes, old merkle.Attributes) {
 	a.Mode, a.Owner = old.Mode&keptMode, old.Owner
 	for _, x := range old.Xattrs {

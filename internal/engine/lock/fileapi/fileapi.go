@@ -1,7 +1,7 @@
 // Package fileapi reads and replaces the folder's files for scripts: see control.Files.
 //
-// A script's put replaces a file only if the file is as the script expects. Of several scripts that try the same in the
-// whole cluster, one succeeds. Three rules ensure that.
+// A put is a script's request to write or delete a file. It does so only if the file is as the script expects. Of
+// several scripts that try the same in the whole cluster, one succeeds. Three rules ensure that.
 //
 // First, the node that puts holds the lock of the path.
 //
@@ -49,7 +49,7 @@ type Host interface {
 	IgnoreRule(path string) string
 	// Open opens the content of e, the synced version of a path. It returns ErrNotHere if this disk lacks the content.
 	Open(path string, e *merkle.Entry) (*os.File, error)
-	// Fetch begins to fetch that content into a temporary file. Unless it fails, the loop later calls done.
+	// Fetch begins to fetch the content of e into a temporary file. Unless it fails, the loop later calls done.
 	Fetch(path string, e *merkle.Entry, done func(temp string, err error)) error
 }
 
@@ -61,8 +61,8 @@ type Writer interface {
 	Storable(path string) bool
 	// Author returns a new stamp for changes.
 	Author() (reconcile.Author, error)
-	// Apply puts all changes in place and publishes them, or none. With together, peers receive them as one batch.
-	// Without, there is one change at most.
+	// Apply makes all changes on disk and publishes them, or none. If together is set, peers receive them as one batch.
+	// Otherwise there is one change at most.
 	Apply(changes []*Change, by reconcile.Author, together bool) error
 }
 
@@ -74,7 +74,7 @@ type Config struct {
 	Temps       *tempfiles.Manager
 	Sessions    *session.Manager
 	Replication *replication.Tracker
-	Locks       *lockservice.Service // only puts need it. It may be set until the loop runs
+	Locks       *lockservice.Service // only writes need it. It may be set until the loop runs
 	Room        *diskspace.Reservations
 	Host        Host
 	Writer      Writer

@@ -35,7 +35,7 @@ func (s *Server) Open(ctx context.Context, path string) (file *control.OpenFile,
 		file, err = s.tryOpen(ctx, path)
 		return AboutPath(path, err)
 	}
-	if err = retry(ctx, try); errors.Is(err, control.ErrNoFile) { // it may be new
+	if err = retry(ctx, try); errors.Is(err, control.ErrNoFile) { // a peer may just have created it
 		if _, err = s.askPeers(ctx); err == nil {
 			err = retry(ctx, try)
 		}

@@ -21,9 +21,9 @@ import (
 
 const (
 	putTimeout    = time.Minute     // for all that is done under the lock
-	askTimeout    = 5 * time.Second // of that, for learning the newest version
+	askTimeout    = 5 * time.Second // the part of putTimeout for learning the newest version
 	askRetryDelay = 50 * time.Millisecond
-	maxAsking     = 32     // puts and gets that ask the peers at a time; a peer limits its barriers
+	maxAsking     = 32     // requests that ask the peers at a time; a peer limits its barriers
 	keptMode      = 0o1777 // the bits that a replaced file keeps: a write would clear the others
 )
 
@@ -43,7 +43,8 @@ type Change struct {
 	Old, New *merkle.Entry // Old is nil if the path has never existed
 }
 
-// Put makes all changes, or none. Without together there is one change, and it is not sent as a batch.
+// Put makes all of a script's changes, or none. If together is false, there is one change, and it is not sent as a
+// batch.
 func (s *Server) Put(ctx context.Context, changes []*Change, together bool) ([]control.FileVersion, error) {
 	ctx, cancel := context.WithTimeout(ctx, putTimeout)
 	defer cancel()
@@ -89,8 +90,8 @@ func (s *Server) putWhenFree(ctx context.Context, changes []*Change, together bo
 	return versions, recipients, err
 }
 
-// mayPutAll checks all changes with mayPut, and sets their field Old. A permanent error takes precedence over a
-// LaterError.
+// mayPutAll checks whether all changes can be made now, and sets their field Old to the entries that they replace. A
+// permanent error takes precedence over a LaterError.
 func (s *Server) mayPutAll(changes []*Change, together bool) (later error) {
 	for _, c := range changes {
 		old, err := s.mayPut(c.FilePut, together)
@@ -110,7 +111,8 @@ func (s *Server) mayPut(q control.FilePut, together bool) (*merkle.Entry, error)
 	if err := s.Writer.Writable(q.Path, together); err != nil {
 		return nil, err
 	}
-	// What a voter has announced is forgotten when its session ends, and the newest version may have been among that.
+	// A voter counts only if it is connected, and trees were compared with it. What a voter has announced is forgotten
+	// when its session ends, and the newest version may have been among that.
 	var compared []merkle.NodeID
 	for id, p := range s.Sessions.Peers() {
 		if p.Compared {
@@ -226,9 +228,9 @@ func (s *Server) awaitMajority(ctx context.Context, recipients replication.Recip
 	return err
 }
 
-// confirmConflict returns the error of a failed put. If the put has failed because another version is there, it first
-// waits until a majority of the voters has that version. A script that retries an unanswered put takes its own version
-// in the error for success, and that version must not then be lost with this node.
+// confirmConflict returns the error of a failed Put. If it has failed because another version is there, it first waits
+// until a majority of the voters has that version. A script that repeats a request after getting no answer takes its
+// own version in the error for success, and that version must not then be lost with this node.
 func (s *Server) confirmConflict(ctx context.Context, changes []*Change, err error) error {
 	var changed *control.ChangedError
 	if !errors.As(err, &changed) {

@@ -15,23 +15,25 @@ import (
 // for a leader: their lock is waived, and they are published without one. What the absent node changes meanwhile is
 // reconciled as after a partition.
 //
-// The leader and the holder are probed at the same time, and their silence is remembered until they answer again. So an
-// absent node costs one wait of ProbeAfter plus SilentTime, whatever its roles, and later changes do not wait at all.
+// The leader of the lock table and the holder are probed at the same time, and a node that does not answer counts as
+// absent until it answers again. So an absent node costs one wait of barriers.ProbeAfter plus session.SilentTime,
+// whatever its roles, and later changes do not wait at all.
 
 // LeaderAbsent reports whether no leader of the lock table has answered for so long that changes do not wait for one.
 // Any goroutine may call it.
 func (pm *Manager) LeaderAbsent() bool { return pm.Locks.Unheard() >= session.SilentTime }
 
-// Waives reports whether changes are published without requesting their locks, because the leader is absent.
+// Waives reports whether changes are published without requesting their locks, because the lock table's leader does not
+// answer.
 func (pm *Manager) Waives() bool { return pm.LeaderAbsent() && !pm.o.ReadOnly }
 
 const (
-	absentStep  = 100 * time.Millisecond // between checks of whether they have answered
+	absentStep  = 100 * time.Millisecond // between checks of whether the leader and the holder have answered
 	awayTimeout = 2 * time.Second        // the wait for an unconnected lock holder, which others may still reach
 )
 
-// awaitsAbsentNode reports whether p waits for an absent leader or an absent holder, and probes both. It is always
-// false behind an explicit lock, and with Options.ReadOnly.
+// awaitsAbsentNode reports whether the request p waits for a leader or a lock holder that does not answer, and probes
+// both. It is always false behind a user's explicit lock, and with Options.ReadOnly.
 func (pm *Manager) awaitsAbsentNode(p *lockRequest, now time.Time) bool {
 	b := p.blocker
 	if b != nil && b.Held && b.Explicit() {
@@ -56,7 +58,7 @@ func (pm *Manager) awaitsAbsentNode(p *lockRequest, now time.Time) bool {
 		}
 	}
 	if holder == (locking.NodeID{}) || b.Firm() && !pm.o.Sessions.HasMet(merkle.NodeID(holder)) {
-		return false // a program keeps its lock however long it is asked, so only the end of its session would tell
+		return false // a program keeps its lock when asked, so only the end of its lock session shows an absence
 	}
 	return !pm.o.ReadOnly && pm.holderAbsent(holder, p.since, now)
 }
@@ -77,8 +79,8 @@ func (pm *Manager) holderAbsent(id locking.NodeID, since, now time.Time) bool {
 	return now.Sub(pm.away[id]) >= awayTimeout
 }
 
-// waive lets the changes that wait for p be published without a lock. None of them is known to be under an explicit
-// lock, or p would be waiting for that one.
+// waive lets the changes that wait for the request p be published without a lock. None of them is known to be under an
+// explicit lock, or p would be waiting for that one.
 func (pm *Manager) waive(p *lockRequest) {
 	pm.o.Host.Waive(p.covers)
 	pm.cancel(p)

@@ -17,15 +17,16 @@ import (
 type Request struct {
 	Scopes []locking.Scope
 	Claim  *locking.Acquire // see lockservice.AskFor; nil: a delegation around Scopes
-	// Keep receives the grant. The caller must later end its uses, or its shared claim.
+	// Keep receives the grant. The caller must later tell the lock service that it has finished with the scopes, or
+	// release its shared claim.
 	Keep func(locking.RequestID, *locking.Grant)
 	// Judge is called repeatedly during the wait, with the blocking claim, if any, and whether the leader or the holder
 	// is absent. An error cancels the request, and Await returns it.
 	Judge func(blocker *locking.Claim, absent bool) error
 }
 
-// A caller is a goroutine that waits in Await. Its request covers no change, delays no other request, and is never
-// retried.
+// A caller is a goroutine that waits for a lock in Await. Its request is not for any local change, delays no other
+// request, and is never retried.
 type caller struct {
 	Request
 	done chan error
@@ -69,14 +70,16 @@ func (pm *Manager) LogBusy(path string, b *locking.Claim) {
 	}
 }
 
-// checkCaller asks a caller whether it continues to wait.
+// checkCaller asks the goroutine that waits for p in Await whether it still wants to wait, and cancels the request if
+// not.
 func (pm *Manager) checkCaller(p *lockRequest, now time.Time) {
 	if pm.o.Loop.WakeIn(absentStep); p.queued || now.Sub(p.since) >= absentStep {
 		pm.giveUp(p, p.caller.Judge(p.blocker, pm.awaitsAbsentNode(p, now)))
 	}
 }
 
-// giveUp ends a caller's wait with err, unless that is nil. If the answer is on its way, the caller gets that instead.
+// giveUp cancels the request p and makes Await return err, unless err is nil. If the lock service's answer is on its
+// way, Await returns that instead.
 func (pm *Manager) giveUp(p *lockRequest, err error) {
 	if err != nil && pm.Locks.Cancel(p.id) {
 		pm.drop(p)

@@ -19,29 +19,29 @@ import (
 // The grant and the return of a loan are queued behind the sender's announcements, so each brings the newest version.
 // Package locking keeps a loan exclusive, and lets it expire.
 
-// Lends reports whether any path is lent to another node.
+// Lends reports whether this node has lent the lock of any path to a nearby node.
 func (pm *Manager) Lends() bool { return len(pm.lent) > 0 }
 
 const (
-	loanTimeout       = locking.LoanLength / 2 // how long a node waits for its site before it asks the lock service
+	loanTimeout       = locking.LoanLength / 2 // how long to wait for a nearby node's lock before asking the voters
 	loanCheckInterval = 50 * time.Millisecond  // between checks of whether a loan has expired
-	maxLent           = 64                     // loans of one lender at a time
+	maxLent           = 64                     // how many locks a node lends at a time
 
-	// After maxLoneLoans loans of paths that no other node has changed, a node asks the lock service. It evidently
-	// works alone there, and needs no messages once it has its own delegation.
+	// After borrowing maxLoneLoans locks in a row for paths that no other node has changed, a node asks the lock
+	// service. It evidently works alone there, and needs no messages once it has its own delegation.
 	maxLoneLoans = 4
 )
 
-// lentPaths are a loan as its lender knows it.
+// lentPaths are paths whose lock this node has lent to a nearby node.
 type lentPaths struct {
 	*locking.Loan
 	to       *session.Peer
 	id       uint64
 	paths    []string
-	returned bool // it ends when the borrower's versions are in
+	returned bool // the borrower has given it back; it ends once the borrower's changes have arrived
 }
 
-// A borrowedLock is a loan as its borrower knows it.
+// A borrowedLock is a lock that this node has asked nearby nodes to lend it, or has borrowed from one.
 type borrowedLock struct {
 	id         uint64
 	valid      func() bool
@@ -49,7 +49,8 @@ type borrowedLock struct {
 	lender     *session.Peer          // nil: none yet
 }
 
-// borrow asks the nodes of this site for the paths of p. It returns false if the lock service is to be asked instead.
+// borrow asks the nearby nodes, those with the same Options.Site, to lend the locks of the paths of p. It returns false
+// if the lock service is to be asked instead.
 func (pm *Manager) borrow(p *lockRequest, now time.Time) bool {
 	near := make(map[*session.Peer]bool)
 	for _, other := range pm.o.Sessions.Peers() {
@@ -80,7 +81,8 @@ func (pm *Manager) borrow(p *lockRequest, now time.Time) bool {
 	return true
 }
 
-// sharesLoans reports whether a peer is of this node's site, and each of the two gets all changes of the other.
+// sharesLoans reports whether this node and a peer may lend locks to each other: they are at the same site, and each
+// gets all changes of the other.
 func (pm *Manager) sharesLoans(p *session.Peer) bool {
 	return pm.o.Site != "" && p.Site == pm.o.Site && pm.o.TwoWay && p.Compared && !p.SendOnly
 }
@@ -91,7 +93,7 @@ func (pm *Manager) changedByOther(path string) bool {
 	return e != nil && e.Version.Author != pm.o.Self
 }
 
-// awaitLoan asks the lock service for p if no node of the site has lent its paths in time.
+// awaitLoan sends the request p to the lock service if no nearby node has lent the locks of its paths in time.
 func (pm *Manager) awaitLoan(p *lockRequest, now time.Time) {
 	if wait := loanTimeout - now.Sub(p.since); wait > 0 && len(p.loan.unanswered) > 0 {
 		pm.o.Loop.WakeIn(wait)
@@ -102,7 +104,7 @@ func (pm *Manager) awaitLoan(p *lockRequest, now time.Time) {
 	pm.askTable(p, now)
 }
 
-// HandleLoan handles a peer's message about a loan.
+// HandleLoan handles a peer's message that asks to borrow a lock, grants or refuses that, or returns the lock.
 func (pm *Manager) HandleLoan(p *session.Peer, m *syncproto.Loan) {
 	switch m.Step {
 	case syncproto.LoanAsked:
@@ -119,7 +121,7 @@ func (pm *Manager) HandleLoan(p *session.Peer, m *syncproto.Loan) {
 	}
 }
 
-// loanAnswered handles what a node of the site has answered.
+// loanAnswered handles a nearby node's answer to this node's request to borrow a lock.
 func (pm *Manager) loanAnswered(from *session.Peer, m *syncproto.Loan) {
 	granted := m.Step == syncproto.LoanGranted
 	for _, p := range pm.requests {
@@ -133,17 +135,17 @@ func (pm *Manager) loanAnswered(from *session.Peer, m *syncproto.Loan) {
 		}
 		return
 	}
-	if granted { // too late: nothing was changed under it, so its return waits for nothing
+	if granted { // the lock has come too late to be used, so it is returned at once
 		pm.o.Sessions.Send(from, &syncproto.Loan{ID: m.ID, Step: syncproto.LoanReturned})
 	}
 }
 
-// returnLoan gives a loan back, behind the changes that were made under it.
+// returnLoan gives a borrowed lock back. The message is queued behind the changes that were made under the lock.
 func (pm *Manager) returnLoan(b *borrowedLock) {
 	b.lender.QueueMessage(&syncproto.Loan{ID: b.id, Step: syncproto.LoanReturned, Stamp: pm.o.Catalog.Highest(pm.o.Self)})
 }
 
-// lend answers a node that asks for a loan.
+// lend answers a nearby node that asks to borrow the locks of some paths.
 func (pm *Manager) lend(p *session.Peer, m *syncproto.Loan) {
 	var loan *locking.Loan
 	if pm.sharesLoans(p) && len(pm.lent) < maxLent && !p.Backlogged() && pm.hasNewest(m.Paths) {
@@ -173,7 +175,8 @@ func (pm *Manager) IsLent(path string) bool {
 	return slices.ContainsFunc(pm.lent, func(l *lentPaths) bool { return slices.Contains(l.paths, path) })
 }
 
-// EndReturnedLoans ends the loans that have come back with their versions, and forgets those that have expired.
+// EndReturnedLoans takes back the lent locks that were returned, once the borrower's changes have arrived. It also
+// forgets the loans that have expired.
 func (pm *Manager) EndReturnedLoans() {
 	pm.lent = slices.DeleteFunc(pm.lent, func(l *lentPaths) bool {
 		if l.returned && !slices.ContainsFunc(l.paths, pm.o.Host.Paths().IsInFlight) {
@@ -183,7 +186,7 @@ func (pm *Manager) EndReturnedLoans() {
 			pm.o.Loop.WakeIn(loanCheckInterval)
 			return false
 		}
-		pm.o.Loop.WakeIn(0) // changes here may have waited for it
+		pm.o.Loop.WakeIn(0) // local changes may have waited for the lock
 		return true
 	})
 }

@@ -20,7 +20,7 @@ import (
 // remedy is what a user can do about somebody else's lock.
 const remedy = "wait, or ask its holder; resonate locks shows details, and resonate unlock -force breaks the lock"
 
-// RemedyFor returns what a user can do about b.
+// RemedyFor returns what a user can do about b, another node's lock that blocks a change.
 func RemedyFor(b *locking.Claim) string {
 	if b.OfProgram() {
 		return "wait, or ask its user to close the file; resonate locks shows details"
@@ -40,9 +40,9 @@ func LockedBy(b *locking.Claim) string {
 	return text
 }
 
-// refusesUnder handles a request that another node's firm claim blocks: it has the changes undone, or parks them, and
-// requests the other paths again. It returns true if p needs no further step now, because it was replaced, or is parked
-// while locks are available.
+// refusesUnder handles a request that is blocked by the lock of a user or a program on another node. It has the blocked
+// changes undone, or lets them wait for the end of that lock, and requests the other paths again. It returns true if p
+// needs no further step now, because it was replaced, or waits for that lock while locks are available.
 func (pm *Manager) refusesUnder(p *lockRequest, now time.Time) bool {
 	b := p.blocker
 	if p.parked && pm.needsNoLock(p) { // its paths ask again, and Refuse waives the lock or sets the file aside
@@ -77,8 +77,8 @@ func (pm *Manager) refusesUnder(p *lockRequest, now time.Time) bool {
 	return true
 }
 
-// needsNoLock reports whether a peer has announced a version that settles a change of the parked request p: one with
-// the same content, or another file with the same new name.
+// needsNoLock reports whether a peer has announced a version that settles one of the changes for which p waits behind
+// another node's lock: one with the same content, or another file with the same new name.
 func (pm *Manager) needsNoLock(p *lockRequest) bool {
 	for path := range p.paths {
 		if pm.o.Host.EqualsAnnounced(path) || p.program == nil && pm.o.Host.BlocksAnnounced(path) {
@@ -88,8 +88,8 @@ func (pm *Manager) needsNoLock(p *lockRequest) bool {
 	return false
 }
 
-// maxParked is how many requests of this node may be parked behind one lock. The lock service limits each node's
-// requests, so too many parked ones would block all others.
+// maxParked is how many requests of this node may wait for the end of one lock of another node. The lock service limits
+// each node's requests, so too many waiting ones would block all others.
 const maxParked = 4
 
 // parkedFor returns the request that new paths join to wait for the end of b. It returns nil while fewer than maxParked
@@ -113,9 +113,9 @@ func (pm *Manager) IsParked(path string) bool {
 	return slices.ContainsFunc(pm.requests, func(p *lockRequest) bool { return p.parked && p.covers(path) })
 }
 
-// askParked requests the locks of the new paths fresh, and parks the request behind b. A queued request blocks later
-// ones, so if the paths are too many, it names the scope of b rather than a wider tree. Beyond maxParked requests, the
-// paths join an existing one, and request their own locks when that is granted.
+// askParked requests the locks of the paths in fresh, and lets the request wait for the end of b, another node's lock.
+// A queued request blocks later ones, so if the paths are too many, it names the scope of b rather than a wider tree.
+// Beyond maxParked requests, the paths join an existing one, and request their own locks when that is granted.
 func (pm *Manager) askParked(fresh []string, b *locking.Claim, now time.Time) {
 	if p := pm.parkedFor(b); p != nil {
 		for _, path := range fresh {

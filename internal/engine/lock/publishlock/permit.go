@@ -19,25 +19,25 @@ type lockRequest struct {
 	since     time.Time      // when the request was sent
 	probed    time.Time      // when the nodes that it waits for were last probed
 	blocker   *locking.Claim // what the lock table has last said that it waits for
-	program   *locking.Claim // the lock of a program that it was parked behind; nil: none
+	program   *locking.Claim // the lock of another node's program that it has waited for; nil: none
 	caller    *caller        // the goroutine in Await; nil for a request for local changes
 	scopes    []locking.Scope
 	paths     map[string]bool // of the changes
 	queued    bool            // the lock table has the request
 	cancelled bool            // nobody waits for it any more
-	parked    bool            // it waits for the end of another node's firm claim
-	stranded  bool            // it was parked while no peer could supply the versions that undo its changes
+	parked    bool            // it waits for the end of a user's or a program's lock on another node
+	stranded  bool            // it began to wait while no peer had the versions that undo its changes
 	traced    bool            // its deletions are known to be no parts of renames
 	apart     bool            // it has waited long for one path that another node uses
 	from, to  string          // of the move that it is for; "": none
 
 	move      *renames.Pair // the move that it was requested for, or nil
-	manyMoves bool          // it is for the tree around moves, whose names are its paths
+	manyMoves bool          // it is for a tree that contains many renames, whose names are in paths
 
 	grant   *locking.Grant    // nil until the lock is granted
-	loan    *borrowedLock     // nil: the lock table was asked
+	loan    *borrowedLock     // set if nearby nodes were asked to lend the lock; nil: the lock table was
 	barrier *barriers.Barrier // nil: the newest versions are here
-	shrunk  time.Time         // when it last released what no rebase needs
+	shrunk  time.Time         // when it last released the paths that no longer wait for a rebase
 }
 
 // requestFor returns a request for the changes at paths, with one scope for each path, sorted.
@@ -85,7 +85,8 @@ func (p *lockRequest) blocked(now time.Time) bool {
 
 // isNeedless reports whether the blocked request p should be cancelled, because this node now holds the lock of one of
 // its paths, as when its user has locked the file. p may then be queued behind a request that waits for that very lock.
-// A cancelled move is published in parts, so a move is cancelled only if its blocker does wait for that lock.
+// Without its lock, a rename is published as separate deletions and creations, so its request is cancelled only if its
+// blocker does wait for that lock.
 func (p *lockRequest) isNeedless(locks *lockservice.Service) bool {
 	isHeld := func(path string) bool { return holds(locks, onePath(path)) }
 	if !p.moves() {
@@ -98,8 +99,8 @@ func (p *lockRequest) isNeedless(locks *lockservice.Service) bool {
 }
 
 // WaitsForOwn reports whether b is a queued request for a lock that this node holds and does not give up. A rename that
-// is queued behind b would wait until that lock ends. Published in parts, it need not, because each part is either
-// under the lock or outside it.
+// is queued behind b would wait until that lock ends. Published as separate deletions and creations, it need not,
+// because each of them is either under the lock or outside it.
 func WaitsForOwn(locks *lockservice.Service, b *locking.Claim) bool {
 	return b != nil && !b.Held && len(b.Scopes) > 0 && holds(locks, b.Scopes[0])
 }
@@ -128,7 +129,7 @@ func (p *lockRequest) shrink(locks *lockservice.Service, paths []string, now tim
 		return wait
 	}
 	p.shrunk = now
-	if p.loan != nil { // it expires soon
+	if p.loan != nil { // a borrowed lock expires soon anyway
 		return shrinkAfter
 	}
 	rest := requestFor(paths)

@@ -22,12 +22,13 @@ const (
 	moveTimeout = time.Second
 	// splitAfter is how long a request waits for one busy path before its other paths are requested separately.
 	splitAfter = 400 * time.Millisecond
-	// narrowTime is how long requests avoid whole trees, after a request for a tree was blocked by a lasting lock.
+	// narrowTime is how long requests avoid whole trees, after a request for a tree was blocked by a lock that its
+	// holder does not give up at once.
 	narrowTime = 30 * time.Second
 )
 
-// yieldToProgram refuses the changes of p whose files the program that p was parked behind has saved meanwhile. It
-// reports whether there were any.
+// yieldToProgram undoes the changes of p that have waited for the lock of a program on another node, if that program
+// has saved the same files meanwhile. It reports whether there were any.
 func (pm *Manager) yieldToProgram(p *lockRequest) bool {
 	if p.program == nil || p.program.Mode != locking.Exclusive {
 		return false
@@ -44,8 +45,8 @@ func (pm *Manager) yieldToProgram(p *lockRequest) bool {
 	return touched
 }
 
-// advanceBehindProgram takes the next step for p, which is parked behind a program's lock. Unlike an explicit lock, a
-// program's lock is waived if its node is absent: the change goes ahead without the lock.
+// advanceBehindProgram takes the next step for p, which waits for the end of a program's lock on another node. Unlike
+// with an explicit lock, the change goes ahead without the lock if that node does not answer.
 func (pm *Manager) advanceBehindProgram(p *lockRequest, now time.Time) {
 	switch {
 	case pm.yieldToProgram(p), p.blocker != nil && p.blocker.Held && p.blocker.Explicit(), !pm.Locks.Guaranteed() && now.Sub(p.since) >= lockTimeout:

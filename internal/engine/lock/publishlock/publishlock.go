@@ -39,7 +39,8 @@ type Host interface {
 	SharesLocks() bool
 	// Requested is called when a lock is requested.
 	Requested()
-	// Granted is called with each grant, and returns the barrier that brings the newest versions, or nil.
+	// Granted is called with each lock that is granted, and returns the barrier that brings the newest versions, or
+	// nil.
 	Granted(g *locking.Grant) *barriers.Barrier
 	// Resume makes the replica decide the next step of a path again.
 	Resume(path string)
@@ -51,18 +52,21 @@ type Host interface {
 	Waive(covers func(path string) bool)
 	// UndoMove reverts a rename, if the lock b of another node covers any part of what was renamed.
 	UndoMove(from, to string, b *locking.Claim)
-	// UndoRenames is UndoMove for a rename that is published in parts, of which paths has a deletion. It reports
-	// whether there was one.
+	// UndoRenames reverts the renames that the lock b forbids, and that are being published as separate deletions and
+	// creations, with a deletion among paths. It reports whether there was one.
 	UndoRenames(paths map[string]bool, b *locking.Claim) bool
 	// Refuse handles the changes of those paths that b, another node's explicit lock, blocks. It returns the paths that
 	// are to wait for the end of b. touched is true if a change no longer needs its lock. undecided is true if one has
 	// to wait for a message of the holder.
 	Refuse(paths map[string]bool, b *locking.Claim) (fresh []string, touched, undecided bool)
-	// EqualsAnnounced reports whether the change of path has the content of the newest version that waits behind it.
+	// EqualsAnnounced reports whether the local change of path has the same content as the newest version that a peer
+	// has announced for it.
 	EqualsAnnounced(path string) bool
-	// BlocksAnnounced reports whether path is a new file that can be set aside, and a peer's version waits behind it.
+	// BlocksAnnounced reports whether path is a new local file that can become a conflict copy, and a peer's version of
+	// the path waits for it.
 	BlocksAnnounced(path string) bool
-	// HasSource reports whether a peer is present that can supply the files under b.
+	// HasSource reports whether a connected peer can supply the files under the lock b, so that changes to them can be
+	// undone.
 	HasSource(b *locking.Claim) bool
 }
 
@@ -71,7 +75,7 @@ type Options struct {
 	Self     merkle.NodeID
 	Started  time.Time // of the node
 	ReadOnly bool      // without a majority, changes wait rather than being published without a lock
-	Site     string    // "": none
+	Site     string    // nodes with the same site lend locks to each other; "": none
 	TwoWay   bool      // the node both sends and receives changes
 	Catalog  *catalog.Catalog
 	Barriers *barriers.Set
@@ -82,8 +86,8 @@ type Options struct {
 	Log      *slog.Logger
 }
 
-// A Manager has the requests of one replica, and the loans that it has given. It belongs to the replica's loop, except
-// where a method says otherwise.
+// A Manager has the lock requests of one replica, and the locks that it has lent to nearby nodes. It belongs to the
+// replica's loop, except where a method says otherwise.
 type Manager struct {
 	Locks *lockservice.Service // nil: no change needs a lock. It may be set until the loop runs
 
@@ -98,11 +102,11 @@ type Manager struct {
 	away             map[locking.NodeID]time.Time // holders that do not answer: since when changes have waited
 
 	narrowUntil time.Time                     // until then, requests avoid whole trees
-	busy        atomic.Pointer[locking.Claim] // the last that LogBusy was called with
+	busy        atomic.Pointer[locking.Claim] // the last blocking lock that LogBusy was called with
 
 	lent      []*lentPaths
-	lastLoan  uint64 // the ID of the last loan that this node has asked for
-	loneLoans int    // consecutive loans of paths that no other node has changed
+	lastLoan  uint64 // the ID of this node's last request to borrow a lock
+	loneLoans int    // how often in a row it has borrowed locks for paths that no other node has changed
 }
 
 // New returns a Manager that needs no locks until Locks is set.
@@ -112,12 +116,13 @@ func onePath(path string) locking.Scope { return locking.Scope{Kind: locking.One
 
 // Times and limits of lock requests.
 const (
-	// lockTimeout is how long to wait for a leader. An election is over by then, even on a busy machine.
+	// lockTimeout is how long to wait for a leader of the lock table. An election is over by then, even on a busy
+	// machine.
 	lockTimeout = 5 * time.Second
 	// connectTimeout is how long to wait for members after the start. One may have a lock on a file that was changed
 	// meanwhile.
 	connectTimeout = 2 * time.Second
-	lockGather     = 20 * time.Millisecond // between requests; twice as long for each that has no answer yet
+	lockGather     = 20 * time.Millisecond // the pause between requests; it doubles for each unanswered one
 	maxGather      = 5                     // how often lockGather is doubled at most
 	// requestRetryAfter is when a queued request is sent again, because another lock may be blocking it by now.
 	requestRetryAfter = 5 * time.Second
@@ -126,8 +131,8 @@ const (
 	// After maxStreak requests that are less than streakEnds apart, the node asks for the whole tree around the paths.
 	maxStreak  = 4
 	streakEnds = 500 * time.Millisecond
-	// After shrinkAfter, a blocked request no longer delays new requests, and a granted lock shrinks to the paths that
-	// are still being rebased.
+	// After shrinkAfter, a blocked request no longer delays new requests, and a granted lock is narrowed to the paths
+	// that are still being rebased.
 	shrinkAfter = 100 * time.Millisecond
 )
 

@@ -12,13 +12,13 @@ import (
 
 // This file answers the replica's questions about the pending requests of request.go.
 
-// Len returns the number of requests.
+// Len returns the number of pending lock requests.
 func (pm *Manager) Len() int { return len(pm.requests) }
 
 // AnyReady reports whether a lock that was requested can be used now.
 func (pm *Manager) AnyReady() bool { return slices.ContainsFunc(pm.requests, (*lockRequest).ready) }
 
-// LastState returns the last result of State.
+// LastState returns whether changes needed locks, and whether locks were available, at the last call of State.
 func (pm *Manager) LastState() reconcile.Locks { return pm.lastState }
 
 // LastAsked returns when a lock was last requested.
@@ -44,7 +44,7 @@ func (pm *Manager) Pending(path string) bool {
 	return slices.ContainsFunc(pm.requests, func(p *lockRequest) bool { return !p.ready() && p.covers(path) })
 }
 
-// MovePending is Pending for the locks of moves alone.
+// MovePending reports whether a lock was requested for a rename that involves path, and cannot be used yet.
 func (pm *Manager) MovePending(path string) bool {
 	return slices.ContainsFunc(pm.requests, func(p *lockRequest) bool { return (p.moves() || p.manyMoves) && !p.ready() && p.covers(path) })
 }
@@ -56,12 +56,12 @@ func (pm *Manager) AwaitsNewest(path string) bool {
 	})
 }
 
-// AwaitsNewestIn is AwaitsNewest for a granted lock that overlaps s.
+// AwaitsNewestIn reports whether a lock that overlaps s is granted, and the peers' versions are not here yet.
 func (pm *Manager) AwaitsNewestIn(s locking.Scope) bool {
 	return slices.ContainsFunc(pm.requests, func(p *lockRequest) bool { return p.grant != nil && !p.ready() && p.granted(s) })
 }
 
-// AwaitsHolder reports whether the change of a path waits for the end of a firm claim.
+// AwaitsHolder reports whether the change of a path waits for the end of a user's or a program's lock.
 func (pm *Manager) AwaitsHolder(path string) bool {
 	return slices.ContainsFunc(pm.requests, func(p *lockRequest) bool {
 		return p.covers(path) && (p.parked || p.grant == nil && p.blocker != nil && p.blocker.Firm())

@@ -66,8 +66,8 @@ func (pm *Manager) unanswered(now time.Time) (n int) {
 	return n
 }
 
-// atRequestLimit reports whether maxRequests requests are pending. Parked ones, those for one busy path, and those of
-// Await do not count.
+// atRequestLimit reports whether maxRequests requests are pending. It does not count those that wait for the end of a
+// user's or a program's lock, those for one busy path, and those of Await.
 func (pm *Manager) atRequestLimit() bool {
 	n := 0
 	for _, p := range pm.requests {
@@ -83,7 +83,8 @@ func TooMany(scopes []locking.Scope) bool {
 	return len(scopes) > maxLockPaths || len(locking.SplitScopes(scopes)) > 1
 }
 
-// askTable asks for the scopes of p, or for the tree around them if they are too many or more changes are expected.
+// askTable asks the lock table for the scopes of p, or for the tree around them if they are too many or more changes
+// are expected.
 func (pm *Manager) askTable(p *lockRequest, now time.Time) {
 	if TooMany(p.scopes) || pm.streak >= maxStreak && len(p.scopes) > 1 && now.After(pm.narrowUntil) {
 		p.scopes = []locking.Scope{locking.Around(p.scopes)}
@@ -144,7 +145,7 @@ func (pm *Manager) answered(p *lockRequest, a lockservice.RequestUpdate) {
 	case p.cancelled:
 	case a.Grant != nil:
 		p.grant, p.barrier = a.Grant, pm.o.Host.Granted(a.Grant)
-		if p.move != nil { // it asks again if an overlapping grant makes this one useless
+		if p.move != nil { // the move asks again if an overlapping grant makes this one useless
 			p.move.Asked = false
 		}
 		if p.blocker != nil {
@@ -153,7 +154,8 @@ func (pm *Manager) answered(p *lockRequest, a lockservice.RequestUpdate) {
 		pm.o.Log.Debug("locked", "scope", p.scopes[0].String(), "paths", len(p.paths), "granted", a.Grant.Scopes, "wait", time.Since(p.since).Round(time.Microsecond))
 	case a.Err != nil:
 		pm.o.Log.Debug("a lock was not granted", "scope", p.scopes[0].String(), "cause", a.Err)
-		if p.move != nil && (endedInQueue(a.Err) || errors.Is(a.Err, lockservice.ErrEnded)) { // it is not to go in parts
+		// The rename asks again, so that it is not published as separate deletions and creations.
+		if p.move != nil && (endedInQueue(a.Err) || errors.Is(a.Err, lockservice.ErrEnded)) {
 			p.move.Asked = false
 		}
 		pm.drop(p)
@@ -178,7 +180,7 @@ func (pm *Manager) AdvanceRequests(now time.Time) {
 		case p.loan != nil && p.grant == nil:
 			pm.awaitLoan(p, now)
 		case p.refusesMove(now):
-			pm.o.Host.UndoMove(p.from, p.to, p.blocker) // otherwise some of its parts may still be published
+			pm.o.Host.UndoMove(p.from, p.to, p.blocker) // otherwise some of the rename may still be published
 			pm.cancel(p)
 		case p.grant != nil:
 			pm.yieldToProgram(p)
@@ -236,7 +238,7 @@ func (pm *Manager) cancel(p *lockRequest) {
 	}
 }
 
-// drop forgets p. Its changes ask again, if they are still there.
+// drop forgets the request p. The changes that waited for it request their locks again, if they are still unpublished.
 func (pm *Manager) drop(p *lockRequest) {
 	pm.requests = slices.DeleteFunc(pm.requests, func(o *lockRequest) bool { return o == p })
 	for path := range p.paths {

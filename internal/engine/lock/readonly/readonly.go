@@ -29,8 +29,8 @@ import (
 // Limits of the work.
 const (
 	maxProtected = 10000                  // files under one lock; if there are more, none of them is protected
-	PerTurn      = 256                    // files that are protected or released in one turn of the loop
-	retryAfter   = 10 * time.Second       // the wait before a protection that could not be undone is tried again
+	PerTurn      = 256                    // files that are made read-only or writable in one turn of the loop
+	retryAfter   = 10 * time.Second       // the wait before a failed attempt to restore a mode is repeated
 	closeTime    = 200 * time.Millisecond // for UndoAll; the next start undoes what is left
 )
 
@@ -42,7 +42,8 @@ type Host interface {
 	ModeChanged(path string, before safefs.Info)
 }
 
-// A Protector keeps the protections of one folder. It belongs to the replica's loop.
+// A Protector makes the files of one folder read-only while other nodes have them locked. It belongs to the replica's
+// loop.
 type Protector struct {
 	Limit int // of the files under one lock; tests lower it
 
@@ -53,16 +54,16 @@ type Protector struct {
 	host    Host
 	log     *slog.Logger
 
-	locked      map[locking.Scope]*lockedScope // what other nodes hold
-	protections map[uint64]*protection         // by inode
-	due         pathset.Set                    // paths that may have to be protected
-	undo        map[uint64]time.Time           // when to undo protections, by inode
+	locked      map[locking.Scope]*lockedScope // the scopes that other nodes have locked
+	protections map[uint64]*protection         // the files that were made read-only, by inode
+	due         pathset.Set                    // paths that may have to be made read-only
+	undo        map[uint64]time.Time           // when to restore the write bits of files, by inode
 	file        folder.MarkFile
 	writing     bool     // a worker is adding to file, and the loop must not use it
-	undone      []uint64 // inodes whose protections are undone, but still in file
+	undone      []uint64 // inodes that are writable again, but still in the list on disk
 }
 
-// New returns a Protector without protections. Call Load next.
+// New returns a Protector that has made no file read-only yet. Call Load next.
 func New(f *folder.Folder, cat *catalog.Catalog, l *loop.Loop, host Host, log *slog.Logger) *Protector {
 	return &Protector{
 		Limit: maxProtected, folder: f, root: f.Root, catalog: cat, loop: l, host: host, log: log,
@@ -70,30 +71,30 @@ func New(f *folder.Folder, cat *catalog.Catalog, l *loop.Loop, host Host, log *s
 	}
 }
 
-// Len returns the number of protections.
+// Len returns how many files are read-only because of other nodes' locks.
 func (pr *Protector) Len() int { return len(pr.protections) }
 
-// Has reports whether an inode is protected.
+// Has reports whether the file with an inode was made read-only because of another node's lock.
 func (pr *Protector) Has(inode uint64) bool { return pr.protections[inode] != nil }
 
-// IsDue reports whether a path is queued to be protected.
+// IsDue reports whether a path is queued to be made read-only.
 func (pr *Protector) IsDue(path string) bool { return pr.due.Has(path) }
 
 // A lockedScope is a scope that another node has locked.
 type lockedScope struct {
 	scope locking.Scope
-	count int  // of protections
-	over  bool // there are too many files: none is protected
+	count int  // how many files in it were made read-only
+	over  bool // there are too many files, so none is made read-only
 }
 
-// A protection is a file that has lost its write bits.
+// A protection is a file whose write bits were removed because another node has locked it.
 type protection struct {
 	folder.Mark
-	scope *lockedScope // nil: of an earlier run
-	lost  bool         // it was not at its path when last tried
+	scope *lockedScope // the lock that covers the file; nil if an earlier run has made it read-only
+	lost  bool         // the file was not at its path at the last attempt to restore its mode
 }
 
-// stored returns protections as the list on disk has them.
+// stored converts read-only files to the form in which the list on disk has them.
 func stored(list iter.Seq[*protection]) (protections []folder.Mark) {
 	for m := range list {
 		protections = append(protections, m.Mark)
@@ -101,8 +102,8 @@ func stored(list iter.Seq[*protection]) (protections []folder.Mark) {
 	return protections
 }
 
-// Load reads the protections that an earlier run has left, and schedules them to be undone. Until then, the files count
-// as having their original modes.
+// Load reads the list of files that an earlier run has left read-only, and schedules their modes to be restored. Until
+// then, the files count as having their original modes.
 func (pr *Protector) Load() error {
 	list, err := pr.file.Read(pr.root)
 	for _, m := range list {
@@ -113,10 +114,11 @@ func (pr *Protector) Load() error {
 	return err
 }
 
-// Close closes the list on disk.
+// Close closes the file that lists the read-only files.
 func (pr *Protector) Close() { pr.file.Close() }
 
-// SetLocked protects exactly the files in scopes, which other nodes have locked.
+// SetLocked sets the scopes that other nodes have locked. Their files will be made read-only, and all others get their
+// write bits back.
 func (pr *Protector) SetLocked(scopes []locking.Scope) {
 	before := pr.locked
 	pr.locked = make(map[locking.Scope]*lockedScope, len(scopes))
@@ -134,7 +136,7 @@ func (pr *Protector) SetLocked(scopes []locking.Scope) {
 	}
 }
 
-// queueAll queues all files in a scope to be protected, unless they are too many.
+// queueAll queues all files in a scope to be made read-only, unless they are too many.
 func (pr *Protector) queueAll(s *lockedScope) {
 	paths := []string{s.scope.Path}
 	if s.scope.Kind == locking.Tree {
@@ -153,7 +155,7 @@ func (pr *Protector) queueAll(s *lockedScope) {
 	}
 }
 
-// giveUp schedules the protections in s to be undone, because it has too many files.
+// giveUp schedules the files in s to be made writable again, because s has too many files.
 func (pr *Protector) giveUp(s *lockedScope) {
 	s.over = true
 	pr.log.Warn("too many files are under another node's lock to make them read-only", "scope", s.scope.String(), "most", pr.Limit)
@@ -180,7 +182,8 @@ func (pr *Protector) covering(path string) *lockedScope {
 	}
 }
 
-// adopt assigns a protection to the scope that covers its path now. If none does, the protection is to be undone.
+// adopt assigns a read-only file to the lock that covers its path now. If none does, it schedules the mode to be
+// restored.
 func (pr *Protector) adopt(m *protection) {
 	s := pr.covering(m.Path)
 	if s == nil {
@@ -209,14 +212,15 @@ func (pr *Protector) RecordChanged(path string) {
 	}
 }
 
-// Found is called when a scan or an event finds a file at path. It follows a protected file that was renamed.
+// Found is called when a scan or an event finds a file at path. It notes the new name of a renamed file that was made
+// read-only.
 func (pr *Protector) Found(path string, info safefs.Info) {
 	if m := pr.protections[info.Inode]; m != nil && info.Kind == safefs.File {
 		pr.moveTo(m, path)
 	}
 }
 
-// moveTo records that the file of a protection is at path now, if a stat confirms that.
+// moveTo records that the read-only file m is at path now, if a stat confirms that.
 func (pr *Protector) moveTo(m *protection, path string) {
 	if m.Path == path && !m.lost {
 		return
@@ -228,7 +232,8 @@ func (pr *Protector) moveTo(m *protection, path string) {
 	}
 }
 
-// UpdateProtections undoes protections and makes new ones, PerTurn of each at most. The loop calls it in each turn.
+// UpdateProtections restores the modes of files that are no longer locked, and makes newly locked ones read-only, at
+// most PerTurn of each. The loop calls it in each turn.
 func (pr *Protector) UpdateProtections(now time.Time) {
 	pr.undoDue(now)
 	pr.writeUndone()
@@ -259,7 +264,7 @@ func (pr *Protector) UpdateProtections(now time.Time) {
 	})
 }
 
-// protectable returns the protection that the file at path could get, or nil.
+// protectable returns what is needed to make the file at path read-only, or nil if it is to stay as it is.
 func (pr *Protector) protectable(path string) *protection {
 	e, s := pr.catalog.Tree.Get(path), pr.covering(path)
 	if s == nil || s.over || !e.Live() || e.Kind != merkle.File || !pr.host.MayProtect(path) {
@@ -272,8 +277,8 @@ func (pr *Protector) protectable(path string) *protection {
 	return &protection{Path: path, Inode: info.Inode, Bits: info.Mode & folder.WriteBits, scope: s}
 }
 
-// stillProtected reports whether the file at path has a protection. It has none if a user has made it writable, or if
-// it is a new file that reuses the inode of a protected one.
+// stillProtected reports whether the file at path is one that was made read-only for a lock. It is not if a user has
+// made it writable since, or if it is a new file that reuses the inode.
 func (pr *Protector) stillProtected(path string, inode uint64) bool {
 	m := pr.protections[inode]
 	if m == nil {
@@ -292,7 +297,8 @@ func (pr *Protector) stillProtected(path string, inode uint64) bool {
 	return false
 }
 
-// protectNow protects the files in list that are unchanged. err is the result of adding them to the list on disk.
+// protectNow removes the write bits of the files in list that are unchanged. err is the result of adding them to the
+// list on disk.
 func (pr *Protector) protectNow(list []*protection, err error) {
 	defer func() { pr.writing = false }() // not earlier: the list on disk must keep all of list until then
 	if err != nil {
@@ -324,7 +330,7 @@ func (pr *Protector) protectNow(list []*protection, err error) {
 	}
 }
 
-// chmod takes the write bits of a protected file away, or gives them back.
+// chmod removes the write bits of a locked file, or, if back is set, restores them.
 func (pr *Protector) chmod(l safefs.Label, m *protection, back bool) error {
 	info, err := pr.root.Lstat(m.Path)
 	switch {
@@ -342,7 +348,7 @@ func (pr *Protector) chmod(l safefs.Label, m *protection, back bool) error {
 	return nil
 }
 
-// undoDue undoes the protections that are due.
+// undoDue restores the write bits of the files for which that is due.
 func (pr *Protector) undoDue(now time.Time) {
 	n := 0
 	for inode, due := range pr.undo {
@@ -363,8 +369,8 @@ func (pr *Protector) undoDue(now time.Time) {
 	}
 }
 
-// release restores the write bits of a protected file. If the file is not at its path, it may have been renamed, so
-// release retries once after retryAfter, by when Found has reported the new path.
+// release restores the write bits of a file that was made read-only. If the file is not at its path, it may have been
+// renamed, so release retries once after retryAfter, by when Found has reported the new path.
 func (pr *Protector) release(m *protection, now time.Time) {
 	err := pr.chmod("mark.undo", m, true)
 	gone := folder.Absent(err) || err == catalog.ErrChanged
@@ -380,7 +386,8 @@ func (pr *Protector) release(m *protection, now time.Time) {
 	}
 }
 
-// UndoAt undoes the protection of the file at path, which is about to be changed or replaced.
+// UndoAt restores the write bits of the file at path, if they were removed for a lock. Call it before the file is
+// changed or replaced.
 func (pr *Protector) UndoAt(path string) {
 	if len(pr.protections) == 0 {
 		return
@@ -395,7 +402,7 @@ func (pr *Protector) UndoAt(path string) {
 	}
 }
 
-// UndoBelow is UndoAt for all files below a directory.
+// UndoBelow restores the write bits of all files below a directory that were made read-only for a lock.
 func (pr *Protector) UndoBelow(dir string) {
 	covers := folder.Below(dir)
 	for _, m := range pr.protections {
@@ -405,7 +412,7 @@ func (pr *Protector) UndoBelow(dir string) {
 	}
 }
 
-// UndoAll undoes as many protections as it can in a short time. It is called when the loop has ended.
+// UndoAll restores the write bits of as many files as it can in a short time. It is called when the loop has ended.
 func (pr *Protector) UndoAll() {
 	end := time.Now().Add(closeTime)
 	for _, m := range pr.protections {
@@ -417,7 +424,7 @@ func (pr *Protector) UndoAll() {
 	pr.writeUndone()
 }
 
-// forget forgets a protection that is undone, or was not made.
+// forget stops tracking a file that is writable again, or was not made read-only after all.
 func (pr *Protector) forget(m *protection) {
 	if pr.protections[m.Inode] == m {
 		delete(pr.protections, m.Inode)
@@ -430,8 +437,8 @@ func (pr *Protector) forget(m *protection) {
 	pr.undone = append(pr.undone, m.Inode)
 }
 
-// writeUndone records in the list on disk which files are no longer protected. That need not be durable: undoing a
-// protection twice changes nothing, unless the file has become read-only since.
+// writeUndone records in the list on disk which files are writable again. That need not be durable: restoring the write
+// bits twice changes nothing, unless the file has become read-only since.
 func (pr *Protector) writeUndone() {
 	if len(pr.undone) == 0 || pr.writing {
 		return

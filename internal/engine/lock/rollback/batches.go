@@ -12,14 +12,16 @@ import (
 // batch, and are published as one operation when the command ends. The list is saved, because a command outlives a
 // restart of the daemon.
 
-// Batches lists the open batches by their locks. It belongs to a replica's loop.
+// Batches lists the locks under which commands are running, and whose changes are held back to be published together.
+// It belongs to a replica's loop.
 type Batches struct {
 	state string
 	log   *slog.Logger
 	open  map[locking.RequestID]locking.Scope
 }
 
-// LoadBatches reads the batches that the last run has left open from the state directory, and adds those in more.
+// LoadBatches reads from the state directory the locks whose changes the last run was still holding back, and adds
+// those in more.
 func LoadBatches(state string, more map[locking.RequestID]locking.Scope, log *slog.Logger) *Batches {
 	l := &Batches{state: state, log: log, open: make(map[locking.RequestID]locking.Scope)}
 	var id []byte
@@ -33,13 +35,13 @@ func LoadBatches(state string, more map[locking.RequestID]locking.Scope, log *sl
 	return l
 }
 
-// Add opens the batch of a lock.
+// Add starts to hold back the changes in s, the scope of the lock id.
 func (l *Batches) Add(id locking.RequestID, s locking.Scope) {
 	l.open[id] = s
 	l.save()
 }
 
-// Drop ends the batch of a lock, if there is one.
+// Drop stops holding back the changes under a lock, if it is in the list.
 func (l *Batches) Drop(id locking.RequestID) {
 	if _, open := l.open[id]; open {
 		delete(l.open, id)
@@ -47,13 +49,13 @@ func (l *Batches) Drop(id locking.RequestID) {
 	}
 }
 
-// Len returns how many batches are open.
+// Len returns the number of locks whose changes are held back.
 func (l *Batches) Len() int { return len(l.open) }
 
 // All returns a copy of the list.
 func (l *Batches) All() map[locking.RequestID]locking.Scope { return maps.Clone(l.open) }
 
-// Covers reports whether path is in the scope of an open batch.
+// Covers reports whether path is in the scope of a lock whose changes are held back.
 func (l *Batches) Covers(path string) bool {
 	for _, s := range l.open {
 		if s.Covers(locking.Scope{Kind: locking.OnePath, Path: path}) {

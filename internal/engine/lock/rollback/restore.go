@@ -23,7 +23,7 @@ import (
 // A restorer brings the files in a scope back to the state in a saved list.
 type restorer struct {
 	un      *Undoer
-	dir     string // with the copies
+	dir     string // the directory with the copies from before the command
 	was     map[string]*savedPath
 	first   map[int]string // by the number of a copy: its first path
 	changed int
@@ -143,7 +143,7 @@ func (b *restorer) put(one *savedPath) error {
 			return err
 		}
 	} else if info, err := un.root.Lstat(temp); folder.Absent(err) || err == nil && info.Inode != one.Inode {
-		return nil // it went there in an earlier run
+		return nil // an earlier run has already moved the copy into place
 	}
 	b.changed++
 	if !linked && err == nil && now.Kind == safefs.File && now.Inode == one.Info.Inode && un.root.InUse(p) {
@@ -156,7 +156,7 @@ func (b *restorer) put(one *savedPath) error {
 // the command's content, and its later writes would be lost. The copy stays, so that the next run can repeat this.
 func (un *Undoer) overwrite(p, temp string, was safefs.Info) error {
 	return un.placer.Overwrite("undo.overwrite", temp, p, func(to, from *os.File) error {
-		// It is cut last, because a program may have it mapped.
+		// The file is truncated last, because a program may have it mapped.
 		return errors.Join(to.Truncate(was.Size), un.copyAttributes(to, from, was))
 	})
 }

@@ -79,7 +79,7 @@ func (un *Undoer) Len() int { return len(un.commands) }
 // A command is the scope of a running command that may have to be undone.
 type command struct {
 	scope  locking.Scope
-	dir    string        // with the copies
+	dir    string        // the directory with the copies from before the command
 	stays  bool          // the command has succeeded, and is not undone
 	undone chan struct{} // closed when the undo has ended; nil: it has not begun
 	err    error         // what could not be put back; valid once undone is closed
@@ -116,7 +116,7 @@ func (un *Undoer) Begin(ctx context.Context, id locking.RequestID, s locking.Sco
 	return err
 }
 
-// saveOrDiscard is save, but removes the copies if it fails.
+// saveOrDiscard copies all files in s to dir, and removes the copies if that fails.
 func (un *Undoer) saveOrDiscard(ctx context.Context, s locking.Scope, dir string) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -149,7 +149,8 @@ func (un *Undoer) Covers(path string) bool {
 	return false
 }
 
-// CoversBelow is Covers for anything at or below the paths. It skips "".
+// CoversBelow reports whether anything at or below the paths is in the scope of a command that may still be undone. It
+// skips "".
 func (un *Undoer) CoversBelow(paths ...string) bool {
 	for _, u := range un.commands {
 		for _, p := range paths {
@@ -188,8 +189,8 @@ func (un *Undoer) Keep(ctx context.Context, id locking.RequestID) error {
 	}))
 }
 
-// noteOver records on disk that a command must no longer be undone, by renaming its list. Otherwise a later run would
-// undo changes that peers have seen, or that were made since.
+// noteOver records on disk that a command must no longer be undone, by renaming the list of its saved paths. Otherwise
+// a later run would undo changes that peers have seen, or that were made since.
 func (un *Undoer) noteOver(u *command) error {
 	if err := un.root.Move("undo.over", path.Join(u.dir, beforeList), path.Join(u.dir, beforeOver)); err != nil {
 		return err
@@ -209,7 +210,7 @@ func (un *Undoer) discardLater(dir string) {
 	})
 }
 
-// end forgets a command, and resumes the versions that wait in its scope.
+// end forgets a command, and lets the peers' versions that wait in its scope be applied.
 func (un *Undoer) end(id locking.RequestID, u *command) {
 	if un.commands[id] != u {
 		return
@@ -276,7 +277,7 @@ func (un *Undoer) undoCommand(id locking.RequestID, u *command) error {
 	return errors.Join(b.error(), un.loop.Do(un.ctx, func() { un.drop(id, u) }))
 }
 
-// drop is end, and drops the command's batch too.
+// drop forgets a command, and stops holding back both the local and the peers' changes in its scope.
 func (un *Undoer) drop(id locking.RequestID, u *command) {
 	un.host.DropBatch(id)
 	un.end(id, u)

@@ -45,7 +45,7 @@ type savedPath struct {
 	Inode  uint64         `json:"inode,omitempty"`  // of the copy
 }
 
-// A savedScope is the first line of the list: the scope of the command.
+// A savedScope is the scope of a command, as the first line of the list of saved paths has it.
 type savedScope struct {
 	Kind     locking.ScopeKind `json:"kind"`
 	Path     []byte            `json:"path"`
@@ -54,7 +54,8 @@ type savedScope struct {
 
 func (s savedScope) scope() locking.Scope { return locking.Scope{Kind: s.Kind, Path: string(s.Path)} }
 
-// parts returns all that is saved and restored. A journal that stayed beside a restored database would damage it.
+// parts returns the scopes that are saved and restored: the command's, and for a database also its journals. A journal
+// that stayed beside a restored database would damage it.
 func (s savedScope) parts() []locking.Scope {
 	parts := []locking.Scope{s.scope()}
 	if s.Database {
@@ -65,7 +66,7 @@ func (s savedScope) parts() []locking.Scope {
 	return parts
 }
 
-// A snapshot is the state of one run of save.
+// A snapshot is the state of copying a command's scope before the command begins.
 type snapshot struct {
 	un     *Undoer
 	ctx    context.Context
@@ -92,7 +93,7 @@ func (un *Undoer) save(ctx context.Context, s locking.Scope, dir string) error {
 	if err := v.checkLinks(); err != nil {
 		return err
 	}
-	if wait := time.Until(time.Unix(0, v.latest).Add(un.tick)); wait > 0 { // else a change in this tick would not show
+	if wait := time.Until(time.Unix(0, v.latest).Add(un.tick)); wait > 0 { // else a write now would keep the ctime
 		if err := timers.Sleep(ctx, min(wait, un.tick)); err != nil {
 			return err
 		}
@@ -262,7 +263,7 @@ func (un *Undoer) ownAs(p string, info safefs.Info) {
 	}
 }
 
-// write stores the list. From then on, the command can be undone.
+// write stores the list of saved paths. From then on, the command can be undone.
 func (v *snapshot) write(s savedScope) error {
 	temp := v.dir + "/" + beforeList + folder.Partial
 	f, err := v.un.root.Create("before.create", temp, 0o600)
@@ -329,5 +330,5 @@ func (un *Undoer) discardCopies(dir string) error {
 			return err
 		}
 	}
-	return un.folder.RemoveTree(dir) // of a command that never began, all are copies
+	return un.folder.RemoveTree(dir) // if the command never began, dir has only copies
 }

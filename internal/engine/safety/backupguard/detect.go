@@ -18,15 +18,15 @@ type startState struct {
 	Unclean bool       // the machine may have lost power
 }
 
-// detect compares the folder's generation with that of the index. It returns the mismatch, which is zero if there is
-// none, and the folder's generation number. A difference of one can also result from a crash, and is then ignored
-// unless the file is a copy.
+// detect compares the generation, a count of commits, that is stored in the folder with that of the index. It returns
+// the mismatch, which is zero if there is none, and the folder's generation. A difference of one can also result from a
+// crash, and is then ignored unless the generation file is a copy.
 func detect(s startState) (index.Mismatch, uint64) {
 	g, number := read(s.Folder.Root), s.Meta.Generation
 	if g.Number == 0 || number == 0 {
 		return index.Mismatch{}, g.Number
 	}
-	lostWrite := s.Unclean && !g.touched && number-g.Number == 1 // a disk that ignores flushes has lost it
+	lostWrite := s.Unclean && !g.touched && number-g.Number == 1 // a disk that ignores fsync has lost it
 	leftByCrash := g.Number == number+1 && !s.Meta.Clean && !g.touched
 	switch {
 	case g.Number < number && !lostWrite:
@@ -39,8 +39,8 @@ func detect(s startState) (index.Mismatch, uint64) {
 	return index.Mismatch{}, g.Number
 }
 
-// currentCopy returns the mismatch for a folder that is a copy, but has the generation of the index. That is stored
-// too, because the new inodes must not mislead a restart during the first scan.
+// currentCopy returns the mismatch for a folder that is a copy, but is as recent as the index. It is stored in the
+// index like any other, because the new inodes must not mislead a restart during the first scan.
 func (s startState) currentCopy(g stored) index.Mismatch {
 	m := g.oldFolder()
 	if m.Kind = index.Together; s.Folder.NewRoot || s.Folder.MayLackFiles {
@@ -49,7 +49,8 @@ func (s startState) currentCopy(g stored) index.Mismatch {
 	return m
 }
 
-// stateIsUndated reports whether the state is a copy that has not kept its dates. The node's key is never rewritten.
+// stateIsUndated reports whether the state directory is a copy that has not kept its mtimes. It looks at the file with
+// the node's key, which is never rewritten.
 func (s startState) stateIsUndated() bool {
 	key, err := os.Stat(statefile.Key.Path(s.Folder.State))
 	return err == nil && !s.Folder.Portable && key.ModTime().UnixNano() > s.Meta.Written+int64(writeLag)

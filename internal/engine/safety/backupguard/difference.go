@@ -26,7 +26,8 @@ func (g *Guard) Difference(path string, have *merkle.Attributes, disk index.Disk
 	return d
 }
 
-// isUpdated reports whether the disk has the synced version of a file, and that is newer than both the copy and mtime.
+// isUpdated reports whether the disk has the synced version of a file, and that is newer than both the restored backup
+// and mtime.
 func (g *Guard) isUpdated(path string, mtime int64) bool {
 	e, recorded := g.Catalog.Tree.Get(path), g.Catalog.CurrentDisk(path)
 	if !e.Live() || e.Kind != merkle.File || e.MTime <= mtime || !postdates(g.Mismatch, e, recorded) {
@@ -36,7 +37,7 @@ func (g *Guard) isUpdated(path string, mtime int64) bool {
 	return err == nil && folder.SameDisk(recorded, info)
 }
 
-// newer reports whether the synced version of a path, or of one below it, came after the copy was made.
+// newer reports whether the synced version of a path, or of one below it, came after the restored backup was made.
 func (g *Guard) newer(path string) bool {
 	postdates := func(path string, e *merkle.Entry) bool {
 		return e.Live() && postdates(g.Mismatch, e, g.Catalog.CurrentDisk(path))
@@ -50,7 +51,7 @@ func (g *Guard) newer(path string) bool {
 }
 
 // isCreated reports whether the file at path was created after the path was recorded, or, without a record, after the
-// copy was made. Where the disk has no creation times, it compares the inodes.
+// restored backup was made. Where the disk has no creation times, it compares the inodes.
 func (g *Guard) isCreated(path string, disk index.Disk) bool {
 	recorded := g.Catalog.CurrentDisk(path)
 	born, err := g.Folder.Root.BirthTime(path)

@@ -43,8 +43,8 @@ const writeLag = 50 * time.Millisecond
 // file itself, which a copy does not keep.
 const generationFormat = "%020d %020d %020d %020d\n"
 
-// writeGenerationNow calls writeGeneration with the current time. If the write took longer than writeLag, it writes
-// again, because the file would otherwise look like a copy that has not kept its mtime.
+// writeGenerationNow writes the folder's generation file with the current time. If the write took longer than writeLag,
+// it writes again, because the file would otherwise look like a copy that has not kept its mtime.
 func writeGenerationNow(root *safefs.Root, number uint64, synced int64) (err error) {
 	for range 4 {
 		now := time.Now()

@@ -38,12 +38,12 @@ type Guard struct {
 	Mismatch index.Mismatch // the detected restore; the replica resets it when all differences are settled
 
 	live
-	withdrawn map[string]bool // see SaveWithdrawn
+	withdrawn map[string]bool // the paths whose deletions were a part of moving the folder away
 	synced    int64           // when a peer last had all changes of this node
-	written   atomic.Uint64   // the generation that the folder had at the start, or that was written since
+	written   atomic.Uint64   // the commit count that the folder had at the start, or was given since
 
-	// unsynced is the time of the last commit with changes, or 0 once the folder's generation says that a peer has
-	// them. The goroutine that commits owns it.
+	// unsynced is the time of the last commit of the index with changes, or 0 once the folder's generation file says
+	// that a peer has them. The goroutine that commits owns it.
 	unsynced int64
 }
 
@@ -55,9 +55,9 @@ func New(c Config, meta index.Meta) *Guard {
 	return &Guard{Config: c, Mismatch: meta.Mismatch, synced: meta.Synced}
 }
 
-// Detect checks at the start, after recovery, whether the folder or the state was restored. It commits the result to
-// the index before it overwrites the folder's generation, which is the only evidence. meta is what the last run has
-// saved, and current returns what this one would save.
+// Detect checks at the start, after recovery, whether the folder or the state was restored from a backup. It commits
+// the result to the index before it overwrites the count of commits in the folder (the generation), which is the only
+// evidence. meta is what the last run has saved, and current returns what this one would save.
 func (g *Guard) Detect(meta index.Meta, unclean bool, current func() *index.Meta) error {
 	number := g.Assess(meta, unclean, g.Sessions.SeenByMembers())
 	g.written.Store(number)
@@ -65,7 +65,7 @@ func (g *Guard) Detect(meta index.Meta, unclean bool, current func() *index.Meta
 		return nil
 	}
 	now := current()
-	now.Generation = max(number, meta.Generation, 1) // so that the earliest backup has one, too
+	now.Generation = max(number, meta.Generation, 1) // so that even the earliest backup has a generation
 	if err := g.Index.Commit(nil, now); err != nil {
 		return err
 	}
@@ -118,9 +118,9 @@ func (g *Guard) Save(meta *index.Meta) {
 	meta.Generation, meta.Synced, meta.Mismatch = g.Index.Meta().Generation, g.synced, g.Mismatch
 }
 
-// Advance writes the next generation to the folder, and sets it in meta, before a commit of the index. It does so if
-// the commit has changes, if a peer has received the earlier changes since the last write, or if an old generation can
-// now be replaced. It runs on a worker.
+// Advance increments the count of commits (the generation) in the folder and in meta, before a commit of the index. It
+// does so if the commit has changes, if a peer has received the earlier changes since the last write, or if the count
+// from a restored backup can now be replaced. It runs on a worker.
 func (g *Guard) Advance(meta *index.Meta, changes bool) {
 	if changes {
 		g.unsynced = meta.Written
@@ -145,7 +145,7 @@ func (g *Guard) write(number uint64, meta *index.Meta) bool {
 	return true
 }
 
-// End clears the mismatch.
+// End forgets the detected restore of a backup.
 func (g *Guard) End() { g.Mismatch = index.Mismatch{} }
 
 // views returns what this node and p have seen.
@@ -155,8 +155,8 @@ func (g *Guard) views(p *session.Peer) reconcile.Views {
 	return m
 }
 
-// MayBeOutdated reports whether mine comes from an old copy of this node (see reconcile.Views.Outdated). If p is lazy,
-// that is not certain.
+// MayBeOutdated reports whether mine comes from an old backup of this node (see reconcile.Views.Outdated). If p
+// downloads files only on demand, that is not certain.
 func (g *Guard) MayBeOutdated(p *session.Peer, path string, mine *merkle.Entry) bool {
 	views := g.views(p)
 	views.PeerLazy = false

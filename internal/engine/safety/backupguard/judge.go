@@ -16,8 +16,8 @@ type Verdict uint8
 // The verdicts.
 const (
 	Edit           Verdict = iota // a user has made the change, so it is published
-	Outdated                      // the copy predates the synced version, which is restored
-	RepairMetadata                // only the copy's metadata differ, and the synced ones are restored
+	Outdated                      // the backup predates the synced version, which is restored
+	RepairMetadata                // only the backup's metadata differ, and the synced ones are restored
 	Unclear                       // the user decides
 	Forgotten                     // the old state has forgotten a synced change, so a peer's version wins
 	Evicted                       // the state has forgotten that the file is not downloaded
@@ -28,12 +28,12 @@ type Difference struct {
 	Synced *merkle.Entry
 	Have   *merkle.Attributes // nil: nothing is there
 	Disk   index.Disk         // the stat of Have
-	// Newer is true if the synced version is newer than the copy: see postdates. For a directory it is also true if
-	// something below it is.
+	// Newer is true if the synced version was made, or was written to this disk, after the backup. For a directory it
+	// is also true if that holds for something below it.
 	Newer     bool
 	InUnclear bool // the parent directory is not synced, and its verdict is Unclear
 	Created   bool // Have was created since the records were saved
-	MayLack   bool // the node is lazy, and a file is missing from a directory that is still there
+	MayLack   bool // files are downloaded on demand, and one is missing from a directory that is still there
 	Withdrawn bool // the path was deleted only as a part of the folder's removal
 	Obsolete  bool // Have is the journal of a database that has been updated on this disk since
 }
@@ -49,13 +49,14 @@ func (d *Difference) older() bool {
 	return isFile && d.Synced.Live() && !d.alike() && d.Have.MTime < d.Synced.MTime
 }
 
-// postdates reports whether the synced version e was made, or was written to this disk, after the copy was made.
+// postdates reports whether the synced version e was made, or was written to this disk, after the backup was made.
 func postdates(m index.Mismatch, e *merkle.Entry, recorded index.Disk) bool {
 	return recorded.CTime > m.AsOf && e.Kind != merkle.Dir || time.UnixMicro(int64(e.Version.Stamp)).After(time.Unix(0, m.AsOf))
 }
 
-// Judge decides what a difference means. It restores a synced version only if that is certainly newer than the copy,
-// and publishes a change only if it certainly replaces nothing newer. The user decides the rest.
+// Judge decides what a difference between the folder and the index means after a backup was restored. It restores a
+// synced version only if that is certainly newer than the backup, and publishes a change only if it certainly replaces
+// nothing newer. The user decides the rest.
 func Judge(m index.Mismatch, d Difference) (v Verdict) {
 	switch m.Kind {
 	case index.Together:
@@ -72,7 +73,7 @@ func Judge(m index.Mismatch, d Difference) (v Verdict) {
 	return v
 }
 
-// judgeOldState is Judge for an index that is older than the folder.
+// judgeOldState decides what a difference means when the index is older than the folder.
 func judgeOldState(m index.Mismatch, d Difference) Verdict {
 	if d.MayLack {
 		return Evicted
@@ -87,7 +88,7 @@ func judgeOldState(m index.Mismatch, d Difference) Verdict {
 	return Forgotten
 }
 
-// judgeOldFolder is Judge for a folder that is older than the index.
+// judgeOldFolder decides what a difference means when the folder is older than the index.
 func judgeOldFolder(m index.Mismatch, d Difference) Verdict {
 	synced, have, alike := d.Synced, d.Have, d.alike()
 	fromCopy := have != nil && (m.Restored == index.Undated || d.Disk.MTime < m.Restored)

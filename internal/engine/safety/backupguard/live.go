@@ -16,9 +16,9 @@ import (
 // mtime, all changes that may come from a backup wait for suspectTime.
 
 const (
-	suspectTime = 500 * time.Millisecond // how long changes wait after a file has gone back in time
+	suspectTime = 500 * time.Millisecond // how long changes wait after a file has got an older mtime
 	restoreTime = 5 * time.Second        // how long a restore counts as going on after its last change
-	stallTime   = time.Minute            // how long a tool may stall in the middle of a file
+	stallTime   = time.Minute            // how long a restore tool may stall in the middle of a file
 )
 
 // live is the state of a Guard about a restore during this run.
@@ -28,7 +28,8 @@ type live struct {
 	restoringUntil time.Time  // zero: no restore is going on
 }
 
-// NoticeRestore reports whether the folder has got an old generation since the last call. It then sets Mismatch.
+// NoticeRestore reports whether a backup was restored into the folder since the last call, which shows in a lower count
+// of commits in its generation file. It then sets Mismatch.
 func (g *Guard) NoticeRestore(now time.Time) bool {
 	info, err := g.Folder.Root.Lstat(folder.GenerationPath)
 	file := index.Disk{Inode: info.Inode, Size: info.Size, MTime: info.MTime, CTime: info.CTime}
@@ -47,8 +48,8 @@ func (g *Guard) NoticeRestore(now time.Time) bool {
 	return true
 }
 
-// readOld returns the folder's generation, and whether that is older than the last one that this run has left there.
-// Any goroutine may call it.
+// readOld returns the count of commits that is stored in the folder, and whether that is lower than the last one that
+// this run has left there. Any goroutine may call it.
 func (g *Guard) readOld() (found stored, old bool) {
 	written := g.written.Load()
 	found = read(g.Folder.Root)
@@ -56,9 +57,9 @@ func (g *Guard) readOld() (found stored, old bool) {
 	return found, old && read(g.Folder.Root).generation == found.generation // a read may overlap a write
 }
 
-// mayOverwrite reports whether the folder's generation may be replaced. An old one may not until the index has stored
-// the mismatch, because it is the only evidence of the restore. due says that it is an old one, and should be replaced
-// now.
+// mayOverwrite reports whether the count of commits in the folder may be replaced. One from a backup may not until the
+// index has stored the mismatch, because it is the only evidence of the restore. due says that it is from a backup, and
+// should be replaced now.
 func (g *Guard) mayOverwrite(meta *index.Meta) (may, due bool) {
 	found, old := g.readOld()
 	if !old {
@@ -70,7 +71,7 @@ func (g *Guard) mayOverwrite(meta *index.Meta) (may, due bool) {
 }
 
 // NoteChange is called for each change that an event has reported, except renames. If the file seems to come from a
-// backup, it starts the wait of Delays. have is nil for a deletion.
+// backup, all changes that may be a part of a restore then wait for suspectTime. have is nil for a deletion.
 func (g *Guard) NoteChange(path string, have *merkle.Attributes, disk index.Disk, now time.Time) {
 	if have == nil || have.Kind != merkle.File || !isBackdated(disk) {
 		return
@@ -109,7 +110,8 @@ func (g *Guard) isHalfWritten(synced *merkle.Entry, written index.Disk) bool {
 	return empty && time.Unix(0, written.CTime).Sub(time.UnixMicro(int64(synced.Version.Stamp))) < stallTime
 }
 
-// NoteRestored is called when a change has come from an old copy. It extends the restore that is in progress.
+// NoteRestored is called when a change has come from a backup. It extends the time for which the restore counts as in
+// progress.
 func (g *Guard) NoteRestored(now time.Time) {
 	if !g.restoringUntil.IsZero() {
 		g.restoringUntil = now.Add(restoreTime)
@@ -119,8 +121,8 @@ func (g *Guard) NoteRestored(now time.Time) {
 // Restoring reports whether a restore is going on.
 func (g *Guard) Restoring() bool { return !g.restoringUntil.IsZero() }
 
-// Expire ends the wait of Delays, and the restore, if their times have passed. If either was active, ok is true, and
-// wait is the time until Expire should be called again.
+// Expire ends the wait of changes that may come from a backup, and the restore in progress, if their times have passed.
+// If either was active, ok is true, and wait is the time until Expire should be called again.
 func (g *Guard) Expire(now time.Time) (wait time.Duration, ok bool) {
 	wait = restoreTime
 	for _, until := range [...]*time.Time{&g.suspectUntil, &g.restoringUntil} {

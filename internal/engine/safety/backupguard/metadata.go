@@ -18,7 +18,7 @@ const (
 	anyUmask   = usualUmask | 0o077
 )
 
-// judgeMetadata decides whether the copy or a user has changed the metadata of a path with the synced content.
+// judgeMetadata decides whether a backup tool or a user has changed the metadata of a path with the synced content.
 func judgeMetadata(m index.Mismatch, d Difference) Verdict {
 	synced, have := &d.Synced.Attributes, d.Have
 	undated := m.Restored == index.Undated

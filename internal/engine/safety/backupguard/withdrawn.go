@@ -18,10 +18,11 @@ func (g *Guard) SaveWithdrawn(paths []string) error {
 func (g *Guard) loadWithdrawn() {
 	var path string
 	g.withdrawn = make(map[string]bool)
-	_ = statefile.Withdrawn.Scan(g.Folder.State, func() { g.withdrawn[path] = true }, &path) // else they are held
+	_ = statefile.Withdrawn.Scan(g.Folder.State, func() { g.withdrawn[path] = true }, &path) // else they need approval
 }
 
-// DropWithdrawn forgets the paths that SaveWithdrawn has stored. Call it when the whole folder has been judged.
+// DropWithdrawn forgets which deletions were a part of the folder's removal. Call it when the whole folder has been
+// judged.
 func (g *Guard) DropWithdrawn() {
 	if len(g.withdrawn) > 0 {
 		g.withdrawn = nil

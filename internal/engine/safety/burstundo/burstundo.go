@@ -25,8 +25,8 @@ import (
 )
 
 const (
-	pause = 2 * time.Second // a series ends after this long without a change
-	few   = 12              // a series of up to this many changes is ordinary work
+	pause = 2 * time.Second // changes with a longer gap between them are separate series
+	few   = 12              // up to this many changes without a pause are ordinary work
 )
 
 // A Change is what a burst has done to a path.
@@ -38,29 +38,30 @@ type Change struct {
 	stage stage
 }
 
-// A stage is the state of a change in a run. The values are stored on disk.
+// A stage says whether a published change of a burst waits for the user's decision, or is to be reverted. The values
+// are stored on disk.
 type stage int
 
 const (
-	sent stage = iota // published, and no change of its run is held
-	held              // published, and a later change of its run is held
+	sent stage = iota // published, and no change of its burst is held for approval
+	held              // published, and a later change of its burst is held for approval
 	due               // the user has asked to revert it
 )
 
-// A List has the changes of bursts. It belongs to a replica's loop.
+// A List has the already published changes of bursts of deletions or rewrites. It belongs to a replica's loop.
 type List struct {
 	state   string
 	changes map[string]Change
-	// due counts the changes that are due.
+	// due counts the changes that the user has asked to revert.
 	due int
-	// awaits is the result of Awaits.
+	// awaits says that a burst was held for approval since the last call of Decided.
 	awaits bool
 
-	series map[string]Change // the current series, until it joins the run
-	large  bool              // the series is part of the run
-	last   time.Time         // when the series was last extended
-	runEnd time.Time         // when the run was last extended; zero if there is none
-	isHeld bool              // the run has a hold
+	series map[string]Change // the latest changes without a pause, until they count as a burst
+	large  bool              // the latest changes are many enough to count as a burst
+	last   time.Time         // when series last got a new path
+	runEnd time.Time         // when the current burst was last extended; zero if there is none
+	isHeld bool              // a change of the current burst is held for approval
 }
 
 // Load reads the list in a node's state directory. It skips what it cannot read: the user can still undo those changes
@@ -114,8 +115,8 @@ func (l *List) extend(lines []byte) error {
 	return statefile.Burst.Append(l.state, lines)
 }
 
-// Sent adds changes that are being published, and have waited since began. Only the first change of a path extends a
-// series. Otherwise a program that keeps saving one file would keep the series from ever ending.
+// Sent adds changes that are being published, and have waited since began. Only the first change of a path prolongs the
+// current series of changes. Otherwise a program that keeps saving one file would keep the series from ever ending.
 func (l *List) Sent(changes map[string]Change, began, now time.Time) error {
 	err := l.Expire(began)
 	for path, c := range changes {
@@ -137,7 +138,7 @@ func (l *List) isInRun(path string) bool {
 	return known && c.stage != due
 }
 
-// joinRun moves the changes of the series into the run, and returns the lines to append to the stored list.
+// joinRun adds the latest series of changes to the current burst, and returns the lines to append to the stored list.
 func (l *List) joinRun() (lines []byte) {
 	for path, c := range l.series {
 		if l.isInRun(path) {
@@ -155,8 +156,8 @@ func (l *List) joinRun() (lines []byte) {
 	return lines
 }
 
-// Held records that changes, which have waited since began, are now held as a burst. The current run is then kept until
-// the user decides.
+// Held records that changes, which have waited since began, are now held for approval as a burst. The part of the burst
+// that was already published is then remembered until the user decides.
 func (l *List) Held(began, now time.Time) error {
 	err, isFirst := l.Expire(began), !l.isHeld
 	l.isHeld, l.awaits, l.large, l.last = true, true, true, now
@@ -170,7 +171,8 @@ func (l *List) Held(began, now time.Time) error {
 	return errors.Join(err, l.save())
 }
 
-// Expire ends the series and the run, if their pauses have passed.
+// Expire ends the latest series of changes, and the current burst, if no change has come for long enough. It then
+// forgets the changes of a burst that was never held for approval.
 func (l *List) Expire(now time.Time) error {
 	if now.Sub(l.last) > pause {
 		l.large = false
@@ -202,10 +204,11 @@ func (l *List) Discount(harmless map[string]bool) error {
 	return l.drop(func(path string, c Change) bool { return harmless[path] && c.stage != due })
 }
 
-// Awaits reports whether a run has had a hold since the last call of Decided.
+// Awaits reports whether a burst was held for approval since the last call of Decided.
 func (l *List) Awaits() bool { return l.awaits }
 
-// CountHeld counts the changes of held runs, and those of them that are rewrites, or deletions of a path that is gone.
+// CountHeld counts the published changes of bursts that wait for approval, and those of them that are still in effect:
+// rewrites, and deletions of a path that is gone.
 func (l *List) CountHeld(isGone func(path string) bool) (all, inEffect int) {
 	for path, c := range l.changes {
 		if c.stage != held {
@@ -218,8 +221,9 @@ func (l *List) CountHeld(isGone func(path string) bool) (all, inEffect int) {
 	return all, inEffect
 }
 
-// Revert marks the covered changes of held runs as due, and returns their number. rewrites says that the held part of
-// the burst has rewrites. If it has none, and only a few were published, those are taken for a user's saves and stay.
+// Revert marks the covered, already published changes of held bursts to be undone, and returns their number. rewrites
+// says that the held part of the burst has rewrites. If it has none, and only a few were published, those are taken for
+// a user's saves and stay.
 func (l *List) Revert(covers func(path string) bool, rewrites bool) (n int, err error) {
 	rewritten := 0
 	for _, c := range l.changes {
@@ -240,19 +244,22 @@ func (l *List) Revert(covers func(path string) bool, rewrites bool) (n int, err 
 	return n, err
 }
 
-// RevertDeletions makes all deletions of held runs due, and counts them. The rewrites stay undecided.
+// RevertDeletions marks all published deletions of held bursts to be undone, and counts them. The rewrites stay
+// undecided.
 func (l *List) RevertDeletions() (int, error) {
 	return l.Revert(func(path string) bool { return l.changes[path].Deleted }, false)
 }
 
-// Keep removes the covered changes from the list, so that they are not undone. It returns how many of them were due.
+// Keep removes the covered changes from the list, so that they are not undone. It returns how many of them were marked
+// to be undone.
 func (l *List) Keep(covers func(path string) bool) (n int, err error) {
 	before := l.due
 	err = l.drop(func(path string, _ Change) bool { return covers(path) })
 	return before - l.due, err
 }
 
-// Decided forgets all that is not due. Call it when no change of a burst needs approval any more.
+// Decided forgets all changes that are not marked to be undone. Call it when no change of a burst needs approval any
+// more.
 func (l *List) Decided() error {
 	clear(l.series)
 	l.large, l.runEnd, l.isHeld, l.awaits = false, time.Time{}, false, false

@@ -10,8 +10,8 @@ import (
 	"resonate/pkg/timers"
 )
 
-// This file undoes the changes that are due, in the background, and retries until all are done. burstundo.go describes
-// the whole.
+// This file undoes the published changes that the user has asked to revert, in the background, and retries until all
+// are done. burstundo.go describes the whole.
 
 // The delay before a retry doubles from firstRetry up to lastRetry.
 const (
@@ -19,7 +19,7 @@ const (
 	lastRetry  = time.Hour
 )
 
-// A Worker takes back the changes that are due. It belongs to a replica's loop.
+// A Worker undoes the published changes of a burst that the user has reverted. It belongs to a replica's loop.
 type Worker struct {
 	List *List
 	Loop *loop.Loop
@@ -35,10 +35,10 @@ type Worker struct {
 // Wake cancels the delay before the next try. Call it after a revert, and when a peer connects.
 func (w *Worker) Wake() { w.retry, w.retryAt = timers.Backoff{}, time.Time{} }
 
-// Busy reports whether a try is running, or is about to.
+// Busy reports whether an attempt to undo changes is running, or is about to.
 func (w *Worker) Busy() bool { return w.running || w.retry.Last() == 0 && w.List.due > 0 }
 
-// StartWhenDue begins a try when it is time.
+// StartWhenDue starts to undo the reverted changes on a worker, unless that is running or waits for a retry.
 func (w *Worker) StartWhenDue(now time.Time) {
 	if w.running || w.List.due == 0 {
 		return

@@ -21,7 +21,8 @@ type Disk interface {
 	Capacity() (uint64, error)
 }
 
-// A Guard compares the capacity of a disk with the accepted one. It belongs to a replica's loop.
+// A Guard compares the size of a file system with its size at the last scan that found the folder complete. It belongs
+// to a replica's loop.
 type Guard struct {
 	disk     Disk // nil if the size of the file system varies in normal use
 	state    string
@@ -30,7 +31,8 @@ type Guard struct {
 	pool     pool
 }
 
-// Load reads the accepted capacity from a node's state directory. It writes nothing.
+// Load reads the size that the file system had at the last complete scan from a node's state directory. It writes
+// nothing.
 func Load(state string, disk Disk) *Guard {
 	g := &Guard{state: state}
 	g.pool = loadPool(state, func() []string { return partsOf(disk.Name()) })
@@ -53,8 +55,8 @@ func (g *Guard) measure() uint64 {
 	return bytes
 }
 
-// Resized reports whether the disk has lost or gained over a tenth of the accepted capacity, or has lost a part of the
-// folder.
+// Resized reports whether the file system has lost or gained over a tenth of its size since the last complete scan, or
+// is a pool that has lost a disk with a part of the folder.
 func (g *Guard) Resized() bool {
 	if g.pool.lacksPart() {
 		return true
@@ -71,9 +73,9 @@ func distance(a, b uint64) uint64 { return max(a, b) - min(a, b) }
 // ScanBegins notes that a scan of the whole folder begins.
 func (g *Guard) ScanBegins() { g.atScan, g.pool.atScan = g.measure(), g.pool.list() }
 
-// Accept makes the current capacity the accepted one. Call it when a scan of the whole folder has ended, and no missing
-// file is held. It accepts nothing if a disk has come or gone since ScanBegins, because the scan may then have missed
-// files. A change of up to a hundredth is not saved.
+// Accept saves the current size of the file system as the normal one. Call it when a scan of the whole folder has
+// ended, and no missing file is held for approval. It saves nothing if a disk has come or gone since ScanBegins,
+// because the scan may then have missed files. A change of up to a hundredth is not saved.
 func (g *Guard) Accept() error {
 	if err := g.pool.accept(); err != nil {
 		return err

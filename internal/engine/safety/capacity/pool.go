@@ -20,7 +20,7 @@ type pool struct {
 
 func loadPool(state string, list func() []string) pool {
 	p := pool{list: list, state: state}
-	if text := statefile.Pool.Text(state); text != "" { // without it, the next scan's parts are accepted
+	if text := statefile.Pool.Text(state); text != "" { // without the file, the next complete scan saves the list
 		p.accepted = strings.Split(text, "\x00")
 	}
 	return p

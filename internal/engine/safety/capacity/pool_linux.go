@@ -25,7 +25,8 @@ func partsOf(path string) (parts []string) {
 	return parts
 }
 
-// creationTime returns 0 if the disk does not record it, or this process cannot see the disk, as in a container.
+// creationTime returns when a directory was created. It returns 0 if the disk does not record that, or this process
+// cannot see the disk, as in a container.
 func creationTime(dir string) int64 {
 	root, err := safefs.Open(dir)
 	if err != nil {

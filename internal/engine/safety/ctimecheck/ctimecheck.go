@@ -56,7 +56,7 @@ const unflushed = int64(time.Minute)
 func (g *Guard) Lacks(path string, found index.Disk) bool {
 	was := g.Recorded(path)
 	isOlder := found.CTime < was.CTime && (found.Kind != merkle.Dir || was.Kind != merkle.Dir)
-	wasOnDisk := was.Kind != 0 && (was.CTime > 0 || was.Checked > 0) // a lazy node also records a file in order to delete it
+	wasOnDisk := was.Kind != 0 && (was.CTime > 0 || was.Checked > 0) // on-demand mode records a file to delete it
 	if !wasOnDisk || found.Kind != 0 && !isOlder || !g.Trusted() {
 		return false
 	}

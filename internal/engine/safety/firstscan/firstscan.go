@@ -24,8 +24,8 @@ type Host interface {
 	Reviewed(back []File)
 }
 
-// A Review tracks the waiting changes until all are read and judged. It belongs to the replica's loop. The zero value
-// is a review that has ended.
+// A Review tracks the changes that were made while the daemon was not running, until all are read and judged together.
+// It belongs to the replica's loop. The zero value is a review that has ended.
 type Review struct {
 	Files int // how many files were synced at the start
 
@@ -45,7 +45,7 @@ func Begin(files int, fo *folder.Folder, cat *catalog.Catalog, l *loop.Loop, hos
 	return Review{Files: files, folder: fo, catalog: cat, loop: l, host: host, open: files > 0, changed: make(map[string]bool)}
 }
 
-// Open reports whether the changes still wait.
+// Open reports whether the changes from before the start still wait to be judged together.
 func (v *Review) Open() bool { return v.open }
 
 // Overrides reports whether a new file at path may change the meaning of synced ones, as a journal or a ref does.
@@ -54,7 +54,7 @@ func Overrides(path string) bool {
 	return role == appfiles.Pointer || role == appfiles.Journal
 }
 
-// NoteChange notes a change that waits.
+// NoteChange records that the change of path waits until all changes from before the start are judged.
 func (v *Review) NoteChange(path string) {
 	if u, _ := appfiles.InRepository(path); u.Kind == appfiles.Git {
 		path = u.Root
@@ -70,7 +70,8 @@ func (v *Review) NoteUnread(path string) {
 	}
 }
 
-// MayHoldUnit reports whether path belongs to a repository or database that may yet be held because of another file.
+// MayHoldUnit reports whether path belongs to a repository or database that may yet be held for approval because of
+// another of its files.
 func (v *Review) MayHoldUnit(path string) bool {
 	if !v.open {
 		return false
@@ -87,7 +88,8 @@ func (v *Review) MayHoldUnit(path string) bool {
 	return false
 }
 
-// FinishWhenRead ends the review when all is read. The loop calls it in each turn, before it publishes.
+// FinishWhenRead judges the changes from before the start once all their files are hashed. The loop calls it in each
+// turn, before it publishes.
 func (v *Review) FinishWhenRead() {
 	if !v.open || v.comparing || !v.catalog.Scanned() {
 		return

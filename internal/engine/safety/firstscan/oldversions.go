@@ -21,7 +21,8 @@ import (
 // That is only a suspicion, so those files are held, and nothing else happens. An earlier content with another mtime is
 // an edit, such as an undo or a checkout.
 
-// several is how many files must have gone back. Users put single files back on purpose.
+// several is how many files must have returned to earlier versions before a restored backup is suspected. Users put
+// single files back on purpose.
 const several = 2
 
 // A File is a changed file that may be an earlier version.
@@ -73,8 +74,9 @@ func GoneBack(fo *folder.Folder, files []File) (back []File) {
 	return back
 }
 
-// Recall answers a joining node's question about its files (see package joining). It sets Had and SameDate in the
-// verdict of each file that the audit log shows at that path. It reveals nothing about the paths that are ignored here.
+// Recall tells a joining node whether this folder has ever had its files (see package joining). It sets Had in the
+// verdict of each file that the audit log shows at that path, and SameDate if the mtime matches too. It reveals nothing
+// about the paths that are ignored here.
 func Recall(search *audit.Search, files []joining.File, verdicts []joining.Verdict, ignored func(path string, isDir bool) bool) error {
 	p := past{wanted: make(map[audit.ContentHash]bool), versions: make(map[string][]version), all: true}
 	q := audit.Query{Moves: true}

@@ -11,12 +11,12 @@ import (
 // A burst may undo itself, as when a program deletes many files and then creates them again. This file finds the holds
 // that are then no longer needed.
 
-// Sizes counts the files that are held as bursts, by the Since of their holds.
+// Sizes counts the files that are held for approval as parts of bursts, by the time at which each hold began.
 type Sizes map[int64]int
 
-// Ended finds the bursts that have shrunk below the limit, and returns the Since of their holds. s counts the files
-// that were held, and left those that still are. Holds that have closely followed each other are one burst. sent is how
-// many changes were published before a hold, and sentLeft how many of those are still in effect.
+// Ended finds the bursts that have shrunk below the limit, and returns the times at which their holds began. s counts
+// the files that were held, and left those that still are. Holds that have closely followed each other are one burst.
+// sent is how many changes were published before a hold, and sentLeft how many of those are still in effect.
 //
 // The remainder is compared with the size of the burst, not with that of the folder, which ransomware may have filled
 // with encrypted copies.

@@ -12,7 +12,7 @@ import (
 	"resonate/internal/reconcile"
 )
 
-// A Hold is an index.Hold with its rules.
+// A Hold says why a local change is not published. It is an index.Hold with the rules of its reason.
 type Hold index.Hold
 
 // New returns a hold that begins now.
@@ -23,7 +23,7 @@ func New(reason index.HoldReason, now time.Time) Hold {
 // Began returns when the change was first held.
 func (h Hold) Began() time.Time { return time.Unix(0, h.Since) }
 
-// A Trait is what several reasons have in common.
+// A Trait is what several reasons for holding a change have in common.
 type Trait uint8
 
 // The traits.
@@ -36,7 +36,7 @@ const (
 	OtherDisk                   // a disk may have left or joined the file system
 )
 
-// A rule is the meaning of a reason.
+// A rule has the behaviour and the user's text for one reason to hold a change.
 type rule struct {
 	traits        Trait
 	kind          string // control.Held.Kind; if empty, the Effect decides
@@ -111,7 +111,7 @@ func (h Hold) Fact() reconcile.Held {
 	return reconcile.HeldForApproval
 }
 
-// Store puts the hold into a record. It also sets Held, for readers that do not know the reasons.
+// Store writes the hold into an index record. It also sets Held, for readers that do not know the reasons.
 func (h Hold) Store(rec *index.Record) {
 	rec.Hold = index.Hold(h)
 	rec.Held = h.Is(OldCopy) || h.Is(Burst) && !h.Reverting

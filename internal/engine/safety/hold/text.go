@@ -20,7 +20,8 @@ const (
 	Created
 )
 
-// effects has the kind of each effect in a burst, and what the two commands do about it.
+// effects has, for each effect of a held change, its name in a burst, and what "held approve" and "held revert" do
+// about it.
 var effects = [...]struct{ kind, approve, revert string }{
 	Changed: {
 		"rewritten", "sends this version; the other machines keep theirs in their history",

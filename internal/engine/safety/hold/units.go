@@ -10,9 +10,9 @@ import (
 
 // This file extends the hold of one file to the other files of its git repository or database.
 
-// Units holds a repository or a database as a whole. While one of its files is an old copy, this node and its peers
-// have different states of the unit, and a change made for one state would corrupt the other. So no change passes in
-// either direction, except new git objects, which replace nothing.
+// Units extends the hold of one file to its whole repository or database. While one of its files may come from a
+// backup, this node and its peers have different states of the unit, and a change made for one state would corrupt the
+// other. So no change passes in either direction, except new git objects, which replace nothing.
 type Units struct {
 	Folder *folder.Folder
 	Tree   *merkle.Tree
@@ -21,7 +21,7 @@ type Units struct {
 	// Any reports whether anything is held.
 	Any func() bool
 
-	repositories map[appfiles.Unit]map[string]bool // the synced files that are or were held as old copies
+	repositories map[appfiles.Unit]map[string]bool // the synced files that are or were held as from a backup
 }
 
 // Note is called with each path that gets a hold.
@@ -39,7 +39,8 @@ func (x *Units) Note(path string, h Hold) {
 	x.repositories[u][path] = true
 }
 
-// Of is appfiles.Of for this folder. A synced file that is missing may have been a database.
+// Of returns the repository or database that path belongs to, and its role there. A synced file that is missing is
+// assumed to have been a database.
 func (x *Units) Of(path string) (appfiles.Unit, appfiles.Role) {
 	return appfiles.Of(path, func(path string) bool {
 		return appfiles.IsDatabase(x.Folder.Root.OpenFile)(path) || x.Tree.Get(path).Live() && x.Folder.DiskAt(path).Kind == 0
@@ -65,8 +66,8 @@ func (x *Units) Binds(path string) (h Hold, ok bool) {
 	return h, false
 }
 
-// partner returns a file that programs read together with path, such as its journal, and whose hold binds and matches.
-// It returns "" if there is none.
+// partner returns a file that programs read together with path, such as its journal, and whose hold extends to its
+// whole unit and satisfies match. It returns "" if there is none.
 func (x *Units) partner(path string, match func(Hold) bool) (string, Hold) {
 	for _, other := range appfiles.ReadWith(path) {
 		if h, ok := x.Binds(other); ok && match(h) {
@@ -76,7 +77,8 @@ func (x *Units) partner(path string, match func(Hold) bool) (string, Hold) {
 	return "", Hold{}
 }
 
-// member is like partner, but searches the other files of the git repository that contains path.
+// member returns another file of the git repository that contains path, whose hold extends to the whole repository and
+// satisfies match. It returns "" if there is none.
 func (x *Units) member(path string, match func(Hold) bool) (string, Hold) {
 	u, _ := appfiles.InRepository(path)
 	for other := range x.repositories[u] {
@@ -120,7 +122,7 @@ func (x *Units) Below(dir string) Hold {
 
 // Awaited returns the held file that an incoming version of path has to wait for, or "".
 func (x *Units) Awaited(path string, deleted bool) (other string) {
-	if _, role := appfiles.Of(path, appfiles.ByName); role == appfiles.Journal { // even the synced one does not fit yet
+	if _, role := appfiles.Of(path, appfiles.ByName); role == appfiles.Journal { // even a synced journal may not fit
 		other, _ = x.partner(path, anyHold)
 		return other
 	}

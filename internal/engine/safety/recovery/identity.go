@@ -17,7 +17,8 @@ func (r *run) same(was index.Disk, info safefs.Info) samefile.Match {
 	return r.Folder.SameMoved(was, folder.DiskOf(info))
 }
 
-// resembles is like same, but resolves Maybe: to true for a directory, and for a file with the recorded size and mtime.
+// resembles reports whether info describes the recorded file was. Where the inode is not conclusive, it is true for a
+// directory, and for a file with the recorded size and mtime.
 func (r *run) resembles(was index.Disk, info safefs.Info) bool {
 	now := folder.DiskOf(info)
 	return r.Folder.SameMoved(was, now).Or(was.Kind == merkle.Dir || samefile.Alike(was, now))

@@ -89,8 +89,9 @@ func (r *run) recoverEvict(i index.Intent) {
 	}
 }
 
-// recoverBatchPart adds a file of a batch to the tree if it is already in place, because a power loss may have lost the
-// intent of its own swap. Host.ResumeBatch has queued the other files of the batch.
+// recoverBatchPart handles one of several files that are applied together. It adds the file to the tree if it is
+// already in place, because a power loss may have lost the intent of its own swap. Host.ResumeBatch has queued the
+// other files of the batch.
 func (r *run) recoverBatchPart(i index.Intent) {
 	if !r.Unclean || i.Temp == "" {
 		return

@@ -12,8 +12,9 @@ import (
 // A node logs the new state of a path before a message reveals it (see package catalog). This file loads that state, so
 // that the node knows all that it has told its peers. recovery.go describes the whole.
 
-// replay loads the logged state. For each path that has any, it returns the position of the last such intent. After a
-// power loss the folder may be older than the log, so replay leaves the paths to replayProved.
+// replay loads the states of paths that were logged since the last commit of the index. For each path that has any, it
+// returns the position of the last one in intents. After a power loss the folder may be older than the log, so replay
+// leaves the paths to replayProved.
 func (r *run) replay(intents []index.Intent) map[string]int {
 	announced, seen := r.Catalog.Replay(intents, r.Unclean, r.loadLogged)
 	if seen == nil {
@@ -25,7 +26,7 @@ func (r *run) replay(intents []index.Intent) map[string]int {
 			r.Catalog.NoteStamps(k.Seen)
 		}
 	}
-	if r.Unclean || len(r.Catalog.Seen()) == 0 { // or the index was damaged: what is lost of it must not look like deleted
+	if r.Unclean || len(r.Catalog.Seen()) == 0 { // an empty index was damaged, and what it lost must not look deleted
 		r.Catalog.WriteAheadSeen(r.Sessions.Knowledge())
 	} else {
 		r.Catalog.AddSeen(seen.Seen)

@@ -20,11 +20,11 @@ var recoverLabels = metadata.Labels{
 	Owner: "recover.owner", Xattrs: "recover.xattrs", Chmod: "recover.chmod", MTime: "recover.mtime",
 }
 
-// isHalfway reports whether info describes the file of a Metadata intent, and its mode and mtime are each as before or
-// as intended. Then no user has changed it since.
+// isHalfway reports whether info describes the file of an intent that changes only metadata, and its mode and mtime are
+// each as before or as intended. Then no user has changed it since.
 func (r *run) isHalfway(i index.Intent, info safefs.Info) bool {
 	before := r.Catalog.CurrentDisk(i.Path)
-	inode := cmp.Or(before.Inode, i.Disk.Inode) // recoverEntry leaves none after a power loss
+	inode := cmp.Or(before.Inode, i.Disk.Inode) // recovery after a power loss records no inode
 	sameFile := folder.KindOf(info.Kind) == i.Entry.Kind && info.Inode == inode && info.Size == before.Size
 	mode := info.Mode == before.Mode || info.Mode|folder.Unlocked == i.Disk.Mode|folder.Unlocked
 	mtime := info.MTime == before.MTime || r.Host.KeepsMTime(folder.DiskOf(info), i.Entry)

@@ -47,7 +47,7 @@ func (r *run) isConfirmed(i index.Intent) bool {
 	if err != nil {
 		return folder.Absent(err) && (disk.Kind == 0 || i.Known.Unwanted == r.Deletion)
 	}
-	disk.Inode = info.Inode // a restored backup has other ones
+	disk.Inode = info.Inode // a restored backup has other inodes
 	return folder.SameDisk(disk, info) && r.holdsEntry(i.Path, info, i.Known.Entry)
 }
 

@@ -41,8 +41,8 @@ func (r *run) undoPuts(intents []index.Intent) []index.Intent {
 	return left
 }
 
-// isUnannouncedPut reports whether i is a script's single put, over a file or nothing, and the last intent of its path.
-// The node would have logged a later intent before it announced the put or answered the script.
+// isUnannouncedPut reports whether i is a script's upload of a single file, over a file or nothing, and the last intent
+// of its path. The node would have logged a later intent before it announced the upload or answered the script.
 func (r *run) isUnannouncedPut(i index.Intent, before, after []index.Intent) bool {
 	uploaded := strings.HasPrefix(i.Temp, folder.TmpDir+"/") && strings.HasSuffix(strings.TrimSuffix(i.Temp, folder.Partial), intent.UploadSuffix)
 	if !uploaded || intent.KindOf(i) != intent.KindPut || folder.Allowed(i.Path) != nil {

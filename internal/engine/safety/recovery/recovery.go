@@ -1,8 +1,8 @@
 // Package recovery finishes, at the start, what the last run had begun and not committed to the index.
 //
-// The index is committed in groups, so after a crash it is behind the folder. Without recovery, a peer's version that
-// was just applied would look like a local edit, and a displaced file could be lost among the temporary ones. So each
-// change is first logged as an intent, and Run compares the intents with the disk:
+// The index is committed only from time to time, so after a crash it is behind the folder. Without recovery, a peer's
+// version that was just applied would look like a local edit, and a displaced file could be lost among the temporary
+// ones. So each change is first logged as an intent, and Run compares the intents with the disk:
 //
 //  1. It undoes the uploads of scripts that nobody can know of (puts.go).
 //  2. It loads the state that was logged before a message revealed it (log.go).
@@ -49,7 +49,8 @@ type Host interface {
 	KeepsMTime(d index.Disk, e *merkle.Entry) bool
 	// InWritable runs change while the directory of a path is writable.
 	InWritable(path string, change func() error) error
-	// ResumeBatch queues the parts of a batch that are not applied yet. It returns the temporary files that they use.
+	// ResumeBatch queues the files that a peer has sent to be applied together, and that are not applied yet. It
+	// returns the temporary files that they use.
 	ResumeBatch(intents []index.Intent) map[string]bool
 }
 
@@ -70,7 +71,7 @@ type Records interface {
 // Config has the dependencies of a recovery.
 type Config struct {
 	Unclean  bool        // the machine has lost power, or has crashed
-	Deletion merkle.Hash // the fingerprint of a deletion in index.Record.Unwanted
+	Deletion merkle.Hash // the value of index.Record.Unwanted that stands for a deletion
 	Folder   *folder.Folder
 	History  *historydir.History
 	Catalog  *catalog.Catalog
@@ -109,7 +110,7 @@ func (r *run) recover(intents []index.Intent) error {
 	}
 	incoming := r.Host.ResumeBatch(intents)
 	held := holdingFiles(r.root)
-	lastWith := make(map[string]int) // a swap that has waited for its flush has two intents with one temporary file
+	lastWith := make(map[string]int) // a swap that has waited for an fsync has two intents with one temporary file
 	for n, i := range intents {
 		lastWith[i.Temp] = n
 	}

@@ -22,7 +22,8 @@ import (
 
 // recoverTemp handles the temporary file of a swap. It removes an incoming file, and moves a displaced one to the
 // history or its conflict copy. A file that differs from the record was written by a user during the swap: it goes
-// back, or becomes a conflict copy. A suspect file may be torn, so it becomes a conflict copy only if it is intact.
+// back, or becomes a conflict copy. suspect says that the displaced file may be damaged. It then becomes a conflict
+// copy only if it is intact.
 func (r *run) recoverTemp(i index.Intent, before index.Disk, suspect bool) error {
 	if !strings.HasPrefix(i.Temp, folder.TmpDir+"/") {
 		return nil
@@ -33,7 +34,7 @@ func (r *run) recoverTemp(i index.Intent, before index.Disk, suspect bool) error
 	}
 	switch {
 	case strings.HasSuffix(i.Temp, folder.Partial), // it was never at the path
-		r.Unclean && r.same(i.Disk, info).Or(r.matchesRecord(i.Path)) && info.MTime == i.Disk.MTime, // its flush had not ended
+		r.Unclean && r.same(i.Disk, info).Or(r.matchesRecord(i.Path)) && info.MTime == i.Disk.MTime, // not yet on disk
 		r.Unclean && r.holdsEntry(i.Temp, info, i.Entry),                                            // a restored backup has other inodes
 		r.isIncoming(i, i.Temp, info):                                                               // else a program wrote to it while it was in place
 		return r.root.Remove("recover.remove", i.Temp)
@@ -52,8 +53,8 @@ func (r *run) recoverTemp(i index.Intent, before index.Disk, suspect bool) error
 	return r.place.ToHistoryOf(i.Temp, i.Path)
 }
 
-// returnEvicted moves back each file that an eviction had renamed away, and had not deleted yet. The crash may have
-// come before the check for a user's last write, so the file cannot simply be deleted. If it cannot go back, and
+// returnEvicted moves back each file that was renamed away to free its space, and was not deleted yet. The crash may
+// have come before the check for a user's last write, so the file cannot simply be deleted. If it cannot go back, and
 // differs from the synced version, it becomes a conflict copy.
 func (r *run) returnEvicted(intents []index.Intent) {
 	for n, i := range intents {
@@ -189,7 +190,8 @@ func (r *run) matchesRecord(path string) bool {
 // Where the file system cannot exchange two names, a swap is three moves: the old file to a holding name, the new one
 // to the path, and the old one to the temporary name. Each move may be a link and an unlink.
 
-// holdingFiles returns the temporary files that have a holding name.
+// holdingFiles returns the temporary files that are named like the old file in the middle of a swap. Only a file system
+// that cannot exchange two names has any.
 func holdingFiles(root *safefs.Root) (held []string) {
 	entries, _ := root.ReadDir(folder.TmpDir) // clearTemporary reports an error
 	for _, e := range entries {
@@ -200,7 +202,8 @@ func holdingFiles(root *safefs.Root) (held []string) {
 	return held
 }
 
-// isHeldFor reports whether the file with a holding name, which info describes, was at the path of an intent.
+// isHeldFor reports whether the file at name, which an interrupted swap has moved aside and info describes, was at the
+// path of an intent.
 func (r *run) isHeldFor(i index.Intent, name string, info safefs.Info) bool {
 	before := r.Catalog.CurrentDisk(i.Path)
 	if r.same(i.Disk, info) == samefile.Yes {
@@ -209,8 +212,9 @@ func (r *run) isHeldFor(i index.Intent, name string, info safefs.Info) bool {
 	return r.same(before, info) == samefile.Yes || r.isDisplaced(i, before, name) || r.holdsOld(i, name)
 }
 
-// endSwap undoes or completes a swap of three moves, if one of held is the old file of the intent. The folder is then
-// as it would be before or after an atomic swap.
+// endSwap undoes or completes an interrupted swap on a file system that needs three moves for it. held are the files
+// that such swaps have moved aside, and it acts if one is the old file of the intent. The folder is then as it would be
+// before or after an atomic swap.
 func (r *run) endSwap(i index.Intent, held []string) error {
 	if intent.KindOf(i) != intent.KindPut || !strings.HasPrefix(i.Temp, folder.TmpDir+"/") || folder.Allowed(i.Path) != nil {
 		return nil

@@ -48,7 +48,7 @@ func (r *run) recoverMove(i index.Intent, info safefs.Info) {
 		info, _ = r.root.Lstat(i.Path)
 	}
 	alike := folder.KindOf(info.Kind) == i.Disk.Kind && info.Size == i.Disk.Size && info.MTime == i.Disk.MTime
-	arrived := info.Kind != 0 && (r.resembles(i.Disk, info) || r.Unclean && alike) // see wasPut
+	arrived := info.Kind != 0 && (r.resembles(i.Disk, info) || r.Unclean && alike) // a backup has other inodes
 	old, err := r.root.Lstat(i.From)
 	reused := err == nil && info.Kind == safefs.Dir && r.resembles(i.Disk, info) && !r.resembles(i.Disk, old)
 	if arrived && folder.Absent(err) || reused {
@@ -71,7 +71,7 @@ func (r *run) enterMove(i index.Intent) {
 		return
 	}
 	from := r.Catalog.CurrentDisk(i.From)
-	unnumbered := isFileOrLink(from.Kind) && from.Inode == 0 // as recoverEntry leaves it after a power loss
+	unnumbered := isFileOrLink(from.Kind) && from.Inode == 0 // recovery after a power loss records no inode
 	if r.isRecorded(i, i.From) || unnumbered && samefile.Alike(from, i.Disk) {
 		r.Host.Moved(i.From, i.Path, r.moverOf(i), i.Note)
 		r.Journal.Recovered(i.Path, i.From, i.Entry)
@@ -106,7 +106,7 @@ func (r *run) recoverRemoveTree(i index.Intent, info safefs.Info) {
 	if !strings.HasPrefix(i.Temp, folder.HistoryDir+"/") {
 		return
 	}
-	away := historydir.KeptPath(i.Path, historydir.KeptTime(i.Temp)) // a migration may have renamed its mirror
+	away := historydir.KeptPath(i.Path, historydir.KeptTime(i.Temp)) // a migration may have renamed its directory
 	if info, err := r.root.Lstat(away); err != nil || r.same(i.Disk, info) == samefile.No {
 		return
 	}

@@ -19,8 +19,8 @@ type recordedFile struct {
 	Size  int64
 }
 
-// A backlog holds the files that are queued for Boot, the most recently modified first: programs that write in place
-// keep writing to the same files. The zero backlog is empty.
+// A backlog holds the files that are to be read again after an unclean boot, the most recently modified first: programs
+// that write in place keep writing to the same files. The zero backlog is empty.
 type backlog struct {
 	order   []*recordedFile // sorted; may still contain files that were removed
 	pending map[string]*recordedFile

@@ -37,10 +37,10 @@ type Queue struct {
 	failedSync paths[bool]
 }
 
-// AfterTick queues a file for Tick.
+// AfterTick queues a file to be read again at due, when the current tick of the disk's clock is over.
 func (q *Queue) AfterTick(path string, due time.Time) { q.tick.add(path, due) }
 
-// AfterSync queues a file for FailedSync.
+// AfterSync queues a file to be read again because an fsync has failed since it was written.
 func (q *Queue) AfterSync(path string) { q.failedSync.add(path, true) }
 
 // Has reports whether a file is queued for one of the reasons.
@@ -66,7 +66,8 @@ func (q *Queue) Below(top string, why Reason) (list []string) {
 	return list
 }
 
-// Due yields the files that are queued for Tick, with the end of that tick. The caller may remove them meanwhile.
+// Due yields the files that wait for the end of a tick of the disk's clock, with that time. The caller may remove them
+// meanwhile.
 func (q *Queue) Due() iter.Seq2[string, time.Time] { return maps.All(q.tick) }
 
 // Move follows a file that was renamed.
@@ -76,7 +77,7 @@ func (q *Queue) Move(from, to string) {
 	q.failedSync.Move(from, to)
 }
 
-// A part has the files of one reason.
+// A part has the files that are queued for one reason.
 type part interface {
 	Len() int
 	All() iter.Seq[string]
@@ -95,7 +96,7 @@ func (q *Queue) part(why Reason) part {
 	panic("reread: not a single reason")
 }
 
-// paths is a part without an order. It takes no memory while it is empty.
+// paths is an unordered set of queued files, each with a value. It takes no memory while it is empty.
 type paths[V any] map[string]V
 
 func (p *paths[V]) add(path string, v V) {

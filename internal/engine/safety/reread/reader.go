@@ -18,8 +18,8 @@ import (
 // This file hashes all files again in the background after an unclean boot, and resumes after a restart. queue.go says
 // why.
 
-// A Reader is a Queue that reads the files queued for Boot, in the background. It only compares hashes, and leaves a
-// file that differs to the scan. Set its exported fields, and call Begin. The loop owns it.
+// A Reader is a Queue that hashes files again in the background after an unclean boot. It only compares hashes, and
+// leaves a file that differs to the scan. Set its exported fields, and call Begin. The loop owns it.
 type Reader struct {
 	Queue
 	Folder  *folder.Folder

@@ -8,8 +8,9 @@ import (
 
 // This file keeps the deletions that belong to renames from counting towards a burst.
 
-// Moves finds the deleted files that still exist under another name. It matches them by inode, and also by content or
-// fingerprint, because the inode changes with cp and rm, with a save by rename, and with each mount of a FAT disk.
+// Moves finds the deleted files that still exist under another name. It matches them by inode, and also by content or,
+// before they are hashed, by size and mtime, because the inode changes with cp and rm, with a save by rename, and with
+// each mount of a FAT disk.
 type Moves struct {
 	files    map[samefile.Key]bool
 	copies   map[samefile.Fingerprint]int // counts the new files that are not hashed yet
@@ -32,8 +33,8 @@ func (m Moves) Add(d index.Disk, content merkle.Hash, isNew bool) {
 	}
 }
 
-// Claim reports whether a deleted file is among those that were added. A new file with the same content or fingerprint
-// can be claimed only once.
+// Claim reports whether a deleted file is among the files on disk that Add was called with. A new file that matches
+// only by its content or its metadata is used for one deletion at most.
 func (m Moves) Claim(d index.Disk, content merkle.Hash) bool {
 	copied := samefile.FingerprintOf(d)
 	switch {

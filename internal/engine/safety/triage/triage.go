@@ -38,7 +38,7 @@ const (
 	Publish  Action = iota // the change is a user's edit
 	Nothing                // the node only receives, and the path has its synced version
 	Withhold               // the change is held, and perhaps undone
-	Repair                 // the file comes from an old copy, and gets the synced metadata back
+	Repair                 // the file comes from a backup, and gets the synced metadata back
 	Evict                  // the state is older than the folder: the missing file counts as not downloaded
 	Record                 // the file equals an unselected version: it counts as downloaded, with the synced metadata
 	SetAside               // the file has the name of a different unselected version, and becomes a conflict copy
@@ -61,7 +61,7 @@ type Change struct {
 
 	Trigger    changecheck.Trigger
 	Judged     bool // the user has approved it, or it is known not to be part of a burst
-	DirUnclear bool // its directory is held as an old copy
+	DirUnclear bool // its directory is held because it may come from a backup
 
 	Before hold.Hold // what the last run has stored for the path
 }
@@ -101,8 +101,8 @@ func (r *Rules) Judge(c Change) Verdict {
 	return v
 }
 
-// TakesName reports whether a change would replace a synced version that this machine has left out. A file manager's
-// own files are exempt, because it would write them again and again.
+// TakesName reports whether a change would replace a synced version that this machine does not store, and so its user
+// has not seen. A file manager's own files are exempt, because it would write them again and again.
 func (r *Rules) TakesName(c Change) bool {
 	if !r.Catalog.IsLeftOut(c.Path) {
 		return false
@@ -111,8 +111,8 @@ func (r *Rules) TakesName(c Change) bool {
 	return Replaces(synced, c.Attrs) && !reconcile.IsDesktopFile(c.Path)
 }
 
-// resumed returns the hold that the last run has stored for the path, and whether it still applies. A hold that only
-// yields to the peers is not resumed, except during a revert: it is judged again with each change.
+// resumed returns the hold that the last run has stored for the path, and whether it still applies. A hold that any
+// peer's version ends is not resumed, except during a revert: it is judged again with each change.
 func (r *Rules) resumed(c Change, synced *merkle.Entry) (h hold.Hold, ok bool) {
 	h = c.Before
 	if h.Reason == 0 || c.Cause != reconcile.Edited {
@@ -147,7 +147,7 @@ func (r *Rules) resumed(c Change, synced *merkle.Entry) (h hold.Hold, ok bool) {
 	return h, h.Is(hold.OldCopy)
 }
 
-// judgeNew is Judge for a change that no stored hold covers.
+// judgeNew returns the verdict on a change to which no hold of the last run applies.
 func (r *Rules) judgeNew(c Change, synced *merkle.Entry) Verdict {
 	restored := r.afterBackup(c, synced)
 	switch {
@@ -262,9 +262,9 @@ func changesContent(synced *merkle.Entry, have *merkle.Attributes) bool {
 
 // damage returns the reason to undo a change that is not a user's work, and 0 for any other.
 //
-// Files on disk belong to the user, even after a crash. The synced version replaces one only if it is a crash remnant,
-// or if an earlier run had begun to replace this very content: because a failed write-back or a check proved it
-// damaged, the user asked for a revert, or it was changed under another node's lock.
+// Files on disk belong to the user, even after a crash. The synced version replaces one only if the crash has left it
+// empty or all zeros, or if an earlier run had begun to replace this very content: because a failed write-back or a
+// check proved it damaged, the user asked for a revert, or it was changed under another node's lock.
 func (r *Rules) damage(c Change, synced *merkle.Entry) index.HoldReason {
 	rec := r.Catalog.Record(c.Path)
 	switch {
@@ -278,8 +278,8 @@ func (r *Rules) damage(c Change, synced *merkle.Entry) index.HoldReason {
 	return 0
 }
 
-// isUnwanted reports whether c is the content that a suspect record is to have replaced. If the record has no
-// fingerprint of that, c must be a file whose content has changed although no program wrote to it: a failing disk
+// isUnwanted reports whether c is the content that rec marks to be replaced by the synced version. If the record has no
+// hash of that content, c must be a file whose content has changed although no program wrote to it: a failing disk
 // changes neither size nor mtime.
 func isUnwanted(c Change, rec *catalog.Record) bool {
 	if unwanted := rec.Unwanted(); !unwanted.IsZero() {

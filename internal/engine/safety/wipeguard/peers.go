@@ -20,10 +20,11 @@ const (
 	deliveryTime = 10 * time.Second // how long a node that stops waits for its peers to read its last messages
 	applyTime    = time.Minute      // how long a restore waits for the deletions to be applied
 	maxQueued    = 64 << 20         // bytes of paths that wait for a restore
-	pathCost     = 32               // what a path counts besides its length
+	pathCost     = 32               // the bytes that each path counts towards maxQueued besides its length
 )
 
-// Withdraw asks the connected peers to restore paths. Call it after the loop's last turn, while the sessions are open.
+// Withdraw asks the connected peers to restore paths, whose deletions were only a part of removing this folder. Call it
+// after the loop's last turn, while the sessions are open.
 func Withdraw(sessions *session.Manager, paths []string) {
 	var asked []*session.Peer
 	for id, p := range sessions.Peers() {
@@ -54,7 +55,8 @@ func awaitHangUp(ctx context.Context, link session.Link) {
 	}
 }
 
-// A Restorer restores the files whose deletions a peer has withdrawn. It belongs to the replica's loop.
+// A Restorer restores the files that a peer has deleted only as a part of moving or removing its whole folder. It
+// belongs to the replica's loop.
 type Restorer struct {
 	Loop *loop.Loop
 	Log  *slog.Logger
@@ -69,7 +71,7 @@ type Restorer struct {
 	running bool
 }
 
-// Handle queues the paths of a message.
+// Handle queues the paths that a peer asks to have restored.
 func (r *Restorer) Handle(p *session.Peer, m *syncproto.Undelete) error {
 	if r.queued == nil {
 		r.queued = make(map[string]bool)
@@ -107,7 +109,7 @@ func (r *Restorer) Start() {
 func (r *Restorer) restore(peer string, covers func(string) bool) {
 	ctx, cancel := context.WithTimeout(r.Loop.Context(), applyTime)
 	defer cancel()
-	_ = r.Loop.Await(ctx, func() bool { return !r.Applying(covers) }) // one that is stuck must not delay the others
+	_ = r.Loop.Await(ctx, func() bool { return !r.Applying(covers) }) // a stuck deletion must not delay the rest
 	files, err := r.Restore(r.Loop.Context(), covers)
 	if err != nil {
 		r.Log.Error("a peer's folder was moved or removed, and some files that were deleted with it cannot be restored",

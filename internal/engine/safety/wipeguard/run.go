@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	pause     = 3 * time.Second  // a run ends after this long without a deletion, unless a program is at work
+	pause     = 3 * time.Second  // a series of deletions ends after this pause, unless a program is at work
 	longPause = 30 * time.Second // replaces pause on a system that cannot list open files
 )
 
@@ -31,28 +31,28 @@ type Run struct {
 	loop   *loop.Loop
 
 	published map[string]*merkle.Entry // the version that each deletion has replaced
-	began     time.Time                // zero: there is no run
+	began     time.Time                // when the current series of deletions began; zero: there is none
 	last      time.Time                // when the run was last extended
 	due       time.Time                // when to check whether the run has ended
 	ended     time.Time                // when the previous run ended
 	checking  bool
 }
 
-// NewRun returns an empty run.
+// NewRun returns a Run that has no deletions yet.
 func NewRun(f *folder.Folder, l *loop.Loop) *Run { return &Run{folder: f, loop: l} }
 
 // Found is called when the synced version e is found missing from the disk, before its deletion is published or held.
-// It extends the current run. A file that is newer than the run does not, or a program's temporary files would keep the
-// run from ever ending.
+// It prolongs the current series of deletions. A file that is newer than the series does not, or a program's temporary
+// files would keep the series from ever ending.
 func (r *Run) Found(e *merkle.Entry, now time.Time) {
 	if e.Live() && !r.began.IsZero() && e.MTime <= r.began.UnixNano() {
 		r.prolong(now)
 	}
 }
 
-// prolong extends the run. It also keeps the ends of two runs at least longPause apart. The check for the end reads
-// the open files of all processes, and a database that deletes its journal after each commit would trigger it
-// constantly.
+// prolong postpones the end of the current series of deletions. It also keeps the ends of two series at least longPause
+// apart. The check for the end reads the open files of all processes, and a database that deletes its journal after
+// each commit would trigger it constantly.
 func (r *Run) prolong(now time.Time) {
 	r.last, r.due = now, now.Add(pause)
 	if earliest := r.ended.Add(longPause); r.due.Before(earliest) {
@@ -60,7 +60,7 @@ func (r *Run) prolong(now time.Time) {
 	}
 }
 
-// Published adds the deletion of the version old to the run, or begins one.
+// Published adds the deletion of the version old to the current series of deletions, or begins a series.
 func (r *Run) Published(path string, old *merkle.Entry, now time.Time) {
 	if r.began.IsZero() {
 		r.began, r.published = now, make(map[string]*merkle.Entry)
@@ -69,8 +69,8 @@ func (r *Run) Published(path string, old *merkle.Entry, now time.Time) {
 	r.published[path] = old
 }
 
-// EndAfterPause ends the run once no deletion has come for a while, and no program is still changing the folder. It
-// checks the second on a worker.
+// EndAfterPause ends the series of deletions once none has come for a while, and no program is still changing the
+// folder. It looks for such a program on a worker.
 func (r *Run) EndAfterPause(now time.Time) {
 	switch {
 	case r.began.IsZero() || r.checking:
@@ -85,8 +85,8 @@ func (r *Run) EndAfterPause(now time.Time) {
 	}
 }
 
-// checked handles the result of EndAfterPause. atWork says that a program is changing the folder, and known that the
-// system can tell.
+// checked ends or prolongs the series of deletions after a look at the running programs. atWork says that a program is
+// changing the folder, and known that the system can tell.
 func (r *Run) checked(atWork, known bool, now time.Time) {
 	switch r.checking = false; {
 	case now.Before(r.due): // a deletion has extended the run during the check
@@ -114,14 +114,15 @@ func (r *Run) OfRemoval() []string {
 	return slices.Sorted(maps.Keys(r.published))
 }
 
-// A Withdrawal has new versions that bring back the files which a run has deleted, for a store. They do not enter this
-// node's own tree, because its folder is gone.
+// A Withdrawal has new versions for a store, which bring back the files that were deleted as a part of removing the
+// folder. They do not enter this node's own tree, because its folder is gone.
 type Withdrawal struct {
-	Began    time.Time // of the run
+	Began    time.Time // when the deletions began
 	Versions map[string]*merkle.Entry
 }
 
-// Withdrawal returns a version for each path that the run has left deleted in a tree.
+// Withdrawal returns new versions that bring back the paths which the current series of deletions has left deleted in
+// tree.
 func (r *Run) Withdrawal(tree *merkle.Tree, by reconcile.Author) *Withdrawal {
 	w := &Withdrawal{Began: r.began, Versions: make(map[string]*merkle.Entry)}
 	for path, old := range r.published {
