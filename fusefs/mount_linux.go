@@ -56,7 +56,7 @@ type Mount struct {
 	// flushed has the nodes in rewriting whose last descriptor may just have been closed.
 	flushed     nodeSet
 	marks       lockMarks
-	edits       atomic.Uint64 // how often a node has switched to a peer's edit
+	edits       atomic.Uint64 // counts the attempts to swap a peer's edit in, which outdate a lookup's stat
 	following   atomic.Bool   // followRenames is about to run
 	invalidator *invalidator
 	pinned      atomic.Int64 // directories that have a descriptor

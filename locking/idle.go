@@ -109,7 +109,7 @@ func (h *Holder) remnantGranted(k *holding) {
 	h.releaseWhenUnused(wide)
 }
 
-// releaseWhenUnused releases all of k once it is out of use.
+// releaseWhenUnused releases all scopes of the delegation k when its last use has ended.
 func (h *Holder) releaseWhenUnused(k *holding) {
 	if h.claims[k.Request] == k && !k.releaseWhole {
 		h.markRecalled(k, slices.Concat(k.scopes, k.releasing))

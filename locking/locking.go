@@ -92,7 +92,7 @@ type Mode uint8
 const (
 	Exclusive Mode = 0 // none
 	Shared    Mode = 1 // other shared claims
-	Permits   Mode = 2 // other permit claims, up to a limit
+	Permits   Mode = 2 // other claims of this mode, up to a limit, as in a semaphore
 )
 
 var modeNames = [...]string{"exclusive", "shared", "permits"}

@@ -54,9 +54,9 @@ type Config struct {
 	// Leave returns the versions that the next holder needs for scopes that are being released. If Leave is nil, no
 	// versions are recorded. It is called without any lock, and must return quickly.
 	Leave func(scopes []locking.Scope) []locking.LastVersion
-	// BeforeRecall is called when a recall arrives. It may return work that still needs the delegation, and the recall
-	// then takes effect only after that work has returned. BeforeRecall may be nil. It must neither block nor call the
-	// Service, but the work may do both.
+	// BeforeRecall is called when the leader asks for a delegation back (a recall). It may return work that still needs
+	// the delegation, and the recall then takes effect only after that work has returned. BeforeRecall may be nil. It
+	// must neither block nor call the Service, but the work may do both.
 	BeforeRecall func(scopes []locking.Scope) func(context.Context)
 	// Members returns the members of the cluster. If it is nil, only connected nodes count. It is called without any
 	// lock.

@@ -17,7 +17,7 @@ const (
 	futileOwner problems.Owner = "futile"
 
 	// futileToReport is how often a version may find its path changed, without a scan finding the change, before that
-	// is reported. They take about six seconds.
+	// is reported. That many tries take about six seconds.
 	futileToReport = 13
 	futilePause    = 30 * time.Second
 )

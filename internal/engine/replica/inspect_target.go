@@ -75,7 +75,7 @@ func (t *passTarget) check(fix bool) (a control.Arrivals) {
 	if p := ip.peers[t.peer]; p != nil && ip.replication.LeftOutAt(p) != nil {
 		a.Unconcerned = ip.needsUser(p, "") == nil
 	}
-	if ip.peers[t.peer] != t.asked { // the peer has reconnected, so its earlier announcements are dropped
+	if ip.peers[t.peer] != t.asked { // the peer has reconnected, so the target is collected again
 		t.paths = nil
 	}
 	if t.paths == nil && fix && t.isAnnounced() {

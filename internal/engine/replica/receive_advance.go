@@ -95,7 +95,8 @@ func (rc *receiver) advance(path string, now time.Time) {
 // with a held change and an empty queue.
 //
 // An ordinary edit passes here more than once. First its step is DoFetch, and prepare starts the download. When the
-// content has arrived, the path is resumed, the step is DoPut, and carryOut puts the file in place.
+// content has arrived, the path is resumed, and the step is DoPut. The first DoPut usually only starts the flush
+// (apply_durable.go), and a second one swaps the file in.
 func (rc *receiver) advanceFirst(path string, now time.Time) bool {
 	in := rc.at(path).first()
 	if in != nil {

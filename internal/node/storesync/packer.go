@@ -25,8 +25,8 @@ type packer struct {
 	s       *Store
 	filling *format.Pack
 	spare   chan *format.Pack    // the other buffer, unless it is being encrypted
-	added   map[merkle.Hash]bool // the keys of the added blocks that are not in the index yet
-	stored  []*pack              // the uploaded packs that are not in the index yet
+	added   map[merkle.Hash]bool // the keys of the added blocks that are not in the store's block index yet
+	stored  []*pack              // the uploaded packs that are not in the store's block index yet
 	results chan uploaded
 	running int
 	err     error // the first error

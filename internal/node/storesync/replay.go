@@ -223,7 +223,8 @@ func (p *replay) differsAt(path string) bool {
 func (p *replay) isPartial() bool { return p.missing > 0 || p.withheld != "" }
 
 // broughtRule reports whether the replica no longer needs the content of a file that the play has left out, as after
-// the play has brought an ignore rule for it. A repeated play can then show that file.
+// the play has brought an ignore rule for it. A repeated play can then include that file. Only one such file is
+// checked.
 func (p *replay) broughtRule() bool {
 	return p.isPartial() && p.s.o.Replica.NeedsNoContent(cmp.Or(p.example, p.withheld))
 }

@@ -59,7 +59,7 @@ type Writer interface {
 	Writable(path string, together bool) error
 	// Storable reports whether the file system allows a name.
 	Storable(path string) bool
-	// Author returns a new stamp for changes.
+	// Author returns this node as the author of new changes, with a new stamp.
 	Author() (reconcile.Author, error)
 	// Apply makes all changes on disk and publishes them, or none. If together is set, peers receive them as one batch.
 	// Otherwise there is one change at most.

@@ -128,6 +128,7 @@ func (h *PathLock) ready() bool { return h.barrier.Passed() }
 // allow that.
 func (m *Manager) Acquire(ctx context.Context, scopes []locking.Scope, o Options) (*PathLock, error) {
 	h := &PathLock{m: m, o: o, path: scopes[0].Path, scopes: scopes}
+	// Usually this node has a delegation and no version is arriving, so useNow grants the hold at once.
 	if !o.resolves && (h.dropIgnored() || !o.Linked && h.useNow()) {
 		return h, nil
 	}
@@ -425,7 +426,7 @@ func (h *PathLock) checkWait(b *locking.Claim, absent bool, begun time.Time) err
 		return errUnlocked
 	}
 	if renames := len(h.scopes) > 1 && !h.o.Guaranteed && !h.o.Linked; renames && now.Sub(begun) >= queuedTimeout && publishlock.WaitsForOwn(m.Locks, b) {
-		return errUnlocked // it is then published as a rename in the plain folder is
+		return errUnlocked // the rename goes ahead, and is published like one made outside the mount
 	}
 	busy := !h.o.Guaranteed && m.ReadOnly
 	if b != nil && m.Locks.Unheard() <= barriers.ProbeAfter {

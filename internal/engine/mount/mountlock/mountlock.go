@@ -62,7 +62,7 @@ type Host interface {
 	// waits for them.
 	SkipWait(paths ...string)
 	// AwaitsVersion reports whether a version of a covered path is on its way in, and arrives by itself. With retried,
-	// one counts that has to be asked for again. With all, the versions of other paths count too.
+	// a version also counts if its download has to be requested again. With all, the versions of other paths count too.
 	AwaitsVersion(covers func(string) bool, retried, all bool) bool
 	// Expects reports whether the mount shows a version of a covered path that is not in the folder yet.
 	Expects(covers func(string) bool) bool

@@ -31,7 +31,7 @@ type offer struct {
 	info safefs.Info
 
 	sent    map[*session.Peer]int // how many blocks each peer was sent; only the loop uses it
-	refused bool                  // it must not be offered; only the loop uses it
+	refused bool                  // no blocks are offered before the file is announced; only the loop uses it
 
 	mu   sync.Mutex
 	list merkle.BlockList // as far as it was read

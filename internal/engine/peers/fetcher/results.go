@@ -43,7 +43,8 @@ type Result struct {
 	Err  error
 }
 
-// Results yields the results of the fetches and searches that have ended since the last call.
+// Results yields the results of the downloads, and of the searches for a content by its hash (search.go), that have
+// ended since the last call.
 func (t *Table) Results() iter.Seq[Result] {
 	return func(yield func(Result) bool) {
 		for len(t.ended) > 0 {

@@ -192,7 +192,8 @@ func (k *Manager) ApplyQueued(now time.Time) {
 			}
 			if q.waitsFor == noObstacle {
 				k.finish(q)
-				// Following the next note writes this node's state to the log, which must include these tombstones.
+				// The rename may have taken this node's own changes along. Publish the tombstones at their old names
+				// now, because following the next note logs this node's state.
 				k.retireCarried()
 			} else {
 				blocked.add(n.From, q.waitsFor)

@@ -66,8 +66,8 @@ func (r *run) recoverClearDir(i index.Intent, info safefs.Info) {
 	}
 }
 
-// endStep adds the version of a step that has happened to the tree, with its conflict copy. In any case it disposes of
-// the step's temporary file.
+// endStep finishes an intent. If its change has reached the disk, its version enters the tree, with its conflict copy.
+// In any case it disposes of the intent's temporary file.
 func (r *run) endStep(i index.Intent, info safefs.Info, happened bool) {
 	before, mine, rec := r.Catalog.CurrentDisk(i.Path), r.tree.Get(i.Path), r.Catalog.Record(i.Path)
 	suspect := rec != nil && rec.Suspect
