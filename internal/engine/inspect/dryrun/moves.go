@@ -33,7 +33,8 @@ func (p *pass) followMoves() {
 			}
 			plan := reconcile.Follow(n, followers[i])
 			rewritten, known := from[0].at[i].isRewritten()
-			switch alone := !meets(n.From) && !meets(n.To) && !s.selection.Names(n.From); {
+			selected := !s.selection.Names(n.From) && !s.peer.isInGoneSelection(from[0])
+			switch alone := selected && !meets(n.From) && !meets(n.To); {
 			case alone && (plan.Verdict == reconcile.MergeInParts && !plan.Loses || rewritten):
 			case alone && plan.Verdict == reconcile.Rename && known && s.isPlainRename(n, plan, from):
 				p.rename(s, n, followers[i].Carrier(n), from)

@@ -35,6 +35,9 @@ func (p *pass) predict(r *row) {
 	if a, b := &r.at[0], &r.at[1]; a.copies && b.replaced && !b.copies || b.copies && a.replaced && !a.copies {
 		r.markUnknown(byOrder)
 	}
+	if a, b := &r.at[0], &r.at[1]; a.mayYieldToUnlisted(b) || b.mayYieldToUnlisted(a) {
+		r.markUnknown(byOrder)
+	}
 }
 
 // incoming returns the facts of the peer's version of a path. ok is false if s is offered none.

@@ -33,6 +33,13 @@ func selectionOf(marks []Mark) ignore.Selection {
 
 func (s *side) isUnselected(file string) bool { return s.selection.LeavesOut(file, false) }
 
+// isInGoneSelection reports whether a path was in a partly selected directory that has left the disk of s. The pass
+// may publish a rename out of that as a deletion and a new file.
+func (s *side) isInGoneSelection(r *row) bool {
+	dir := r.parent
+	return dir != nil && !isDir(dir.at[s.index].Found) && (s.selection.Names(dir.path) || s.isInGoneSelection(dir))
+}
+
 // leavesOut reports whether s does not download a path, because that is unselected and is not on its disk.
 func (s *side) leavesOut(r *row, dir bool) bool {
 	me := &r.at[s.index]

@@ -28,6 +28,16 @@ const (
 // markUnknown makes a path unknown. The first reason stays.
 func (r *row) markUnknown(why string) { r.unknown = cmp.Or(r.unknown, why) }
 
+// mayYieldToUnlisted reports whether a held change outlasts the peer's version in the listing, but would yield to
+// another that the peer may offer: the one from before its scan, or its own deletion of what was deleted here long ago.
+func (me *folderPath) mayYieldToUnlisted(other *folderPath) bool {
+	if me.Held.fact() != reconcile.HeldLocal || me.replaced {
+		return false
+	}
+	lags := other.Edited && len(other.Synced) > 0 && !me.Synced.Covers(other.Synced)
+	return lags || !me.Entry.Live() && other.Entry.Live() && other.replaced
+}
+
 // markNewRules marks the paths that s ignores either before the pass or after it.
 func (p *pass) markNewRules(s *side) {
 	later := s.matcher(func(r *row) []byte {
@@ -97,7 +107,9 @@ func (p *pass) markDirectories() {
 				continue
 			}
 			mayStay := (r.unknown != "" || me.blocked != "") && isDir(dir.at[i].Found)
-			if me.after != nil || me.Held == HeldUndo || mayStay {
+			staysSynced := me.Entry.Live() && r.at[1-i].Entry.Live() // perhaps on neither disk
+			isBelowFile := staysSynced && isFile(dir.at[i].after) && dir.at[i].Held == ""
+			if me.after != nil || me.Held == HeldUndo || mayStay || isBelowFile {
 				dir.markUnknown(inDeletedDir)
 				if rules := p.byPath[merkle.Join(dir.path, ignore.Name)]; rules != nil {
 					rules.markUnknown(inDeletedDir) // it may stay for what it ignores
