@@ -38,6 +38,11 @@ func TestDryRunListsThePass(t *testing.T) {
 		70013,  // a link replaces a directory with a receive-only folder's work
 		110170, // a node with a restored state renames files whose versions it has lost
 		200133, // a .DS_Store file is written into a directory that the peer has deleted
+		500031, // a directory with an unselected one in it is renamed
+		500083, // a held deletion meets a directory that was deleted and is made again
+		500903, // a held directory has the name of a file that a restored peer deletes late
+		500859, // a folder is restored after a pass; on a busy machine, its node has not saved that pass
+		500919, // a file replaces a directory whose synced content is on neither disk
 	} {
 		dryRunsFrom(t, seed, 1)
 	}

@@ -123,7 +123,10 @@ func (p *pass) changesOf(r *row) (list []Change) {
 		list = append(list, c)
 	}
 	isIdle := alike(here.Found, there.Found) && !here.changes() && !there.changes() && here.Held+there.Held == ""
-	isIdle = isIdle && !r.conflicts() // a file that is set aside does not count as found
+	isIdle = isIdle && !r.conflicts()                 // a file that is set aside does not count as found
+	if r.unknown == byRecovery && here.Found == nil { // the recovered version may be missing from a disk
+		isIdle = isIdle && !here.Entry.Live() && !there.Entry.Live()
+	}
 	if r.unknown != "" && (!isIdle || r.unknown == mayGetCopies || r.unknown == byRename && here.Found != nil) {
 		add(Unknown, "", r.unknown)
 		return list

@@ -193,6 +193,7 @@ func (p *pass) predictAll() {
 			r.at[i].reserved = r.parent != nil && r.parent.at[i].reserved || r.at[i].Ignored && !s.ignores(r, nil)
 		}
 	}
+	p.markUnfinished()
 	p.followMoves()
 	for _, r := range p.rows {
 		p.predict(r)

@@ -42,7 +42,8 @@ type Node struct {
 	Moves    bool             `json:"moves,omitempty"`   // it exchanges the notes of moves first, and follows them
 	Patterns []byte           `json:"exclude,omitempty"` // the machine's own ignore patterns, one a line
 
-	Selection []Mark `json:"selection,omitempty"`
+	Selection  []Mark   `json:"selection,omitempty"`
+	Unfinished [][]byte `json:"unfinished,omitempty"` // the paths whose last changes its start has to recover
 
 	Seen    Vector            `json:"seen,omitempty"`
 	Horizon Vector            `json:"horizon,omitempty"`

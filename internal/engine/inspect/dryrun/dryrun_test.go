@@ -110,6 +110,9 @@ func TestCompare(t *testing.T) {
 	executable := edited("f", 2, "1\n2\n3\n4\n5\n")
 	executable.Found.Mode = 0o755
 	executable.Entry = version(synced, executable.Found, 2, 2)
+	gone := deleted("f", 1).Entry
+	madeAgain := created("f", 1, &synced.Attributes)
+	madeAgain.Entry, madeAgain.Synced = version(gone, madeAgain.Found, 1, 3), gone.Version.Vector
 	unlisted := created("d", 2, dir)
 	unlisted.Problem = "permission denied"
 	seen := Vector(synced.Version.Vector.With(merkle.NodeID{2}, 5))
@@ -170,6 +173,25 @@ func TestCompare(t *testing.T) {
 				{Path: "d/f", Found: file("b"), Edited: true, Held: HeldLocal},
 			},
 			Header{Mode: "receive"}, "unknown d, unknown d/f",
+		},
+		"a held deletion meets a file that was deleted and is made again": {
+			[]Item{madeAgain}, []Item{held(deleted("f", 2), HeldLocal)}, Header{Mode: "receive"}, "unknown f",
+		},
+		"a held file has the name of one that the peer deletes late": {
+			[]Item{unchanged("f")}, []Item{{Path: "f", Found: file("b"), Edited: true, Held: HeldLocal}},
+			Header{Mode: "receive", Node: &Node{Seen: seen, Horizon: seen}}, "unknown f",
+		},
+		"a file replaces a directory whose synced content is on neither disk": {
+			[]Item{
+				{Path: "d", Entry: version(oldDir, file("a"), 1, 2), Found: file("a")},
+				{Path: "d/f", Entry: synced, Ignored: true, Lacking: true},
+			},
+			[]Item{{Path: "d", Entry: oldDir, Found: dir}, held(deleted("d/f", 2), HeldLocal)},
+			Header{Mode: "receive"}, "unknown d, held d/f there",
+		},
+		"changes that are still to be recovered": {
+			[]Item{created("d", 1, dir), created("d/f", 1, file("a")), created("g", 1, file("a"))}, nil,
+			Header{Node: &Node{Unfinished: [][]byte{[]byte("d")}}}, "unknown d, unknown d/f, send g",
 		},
 		"an old copy whose version the peer lacks": {
 			nil, []Item{held(deleted("f", 2), HeldUndo)}, Header{}, "unknown f",

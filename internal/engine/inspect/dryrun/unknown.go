@@ -23,10 +23,24 @@ const (
 	mayGetCopies = "both sides have changed this git repository, so its refs may get conflict copies"
 	byContent    = "it is outdated or damaged, and is restored only if another path has its synced content"
 	byRename     = "it is part of a rename that meets other changes"
+	byRecovery   = "one side exited before it had saved a change here, which the sync first recovers"
 )
 
 // markUnknown makes a path unknown. The first reason stays.
 func (r *row) markUnknown(why string) { r.unknown = cmp.Or(r.unknown, why) }
+
+// markUnfinished marks the paths at and below those for which the state of a side may be outdated.
+func (p *pass) markUnfinished() {
+	unfinished := make(map[string]bool)
+	for _, path := range slices.Concat(p.sides[0].Node.Unfinished, p.sides[1].Node.Unfinished) {
+		unfinished[string(path)] = true
+	}
+	for _, r := range p.rows {
+		if unfinished[r.path] || r.parent != nil && r.parent.unknown == byRecovery {
+			r.markUnknown(byRecovery)
+		}
+	}
+}
 
 // mayYieldToUnlisted reports whether a held change outlasts the peer's version in the listing, but would yield to
 // another that the peer may offer: the one from before its scan, or its own deletion of what was deleted here long ago.

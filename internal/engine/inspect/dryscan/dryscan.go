@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -70,6 +71,7 @@ type Scan struct {
 	holds          map[string]*change     // the changes that this scan holds
 	first, unclean bool                   // it is the first scan of a run; after a loss of power
 	notes          []string
+	unfinished     [][]byte // as in dryrun.Node
 
 	by      reconcile.Author
 	items   []*dryrun.Item
@@ -175,6 +177,9 @@ func (s *Scan) FromIndex(ctx context.Context, boot string) error {
 	}
 	if !meta.Clean {
 		s.Note("resonate did not exit cleanly; the sync first recovers its last changes, which this list may lack")
+		if err := s.findUnfinished(); err != nil {
+			return err
+		}
 	}
 	members := make(map[merkle.NodeID]merkle.Vector)
 	for _, k := range meta.Members {
@@ -184,6 +189,30 @@ func (s *Scan) FromIndex(ctx context.Context, boot string) error {
 	s.first, s.unclean = true, unclean
 	s.rules.Backups.Assess(meta, unclean, members)
 	return nil
+}
+
+// maxUnfinished limits the unfinished paths, in bytes, so that the header fits into a line of a listing.
+const maxUnfinished = 128 << 10
+
+// findUnfinished notes the paths for which the last run has logged a change that the index lacks.
+func (s *Scan) findUnfinished() error {
+	intents, err := index.ReadIntents(filepath.Join(s.Folder.State, "intents"))
+	size := 0
+	for _, i := range intents {
+		e := i.Entry
+		if i.Known != nil {
+			e = i.Known.Entry
+		}
+		if e == nil && i.From == "" || e != nil && merkle.SameEntry(e, s.tree.Get(i.Path)) {
+			continue
+		}
+		for _, path := range []string{i.Path, i.From} {
+			if size += len(path); path != "" && size <= maxUnfinished && !s.Folder.Rules.Ignored(path, e.IsDir()) {
+				s.unfinished = append(s.unfinished, []byte(path))
+			}
+		}
+	}
+	return err
 }
 
 // dropUnheard takes out of the tree what the node would withdraw at its start.
@@ -243,7 +272,7 @@ func (s *Scan) header(root []safefs.Stat) dryrun.Header {
 	h := dryrun.Header{Name: s.Name, Mode: s.Mode, Notes: s.notes, Node: &dryrun.Node{
 		ID: s.by.Node, Stamp: s.by.Stamp, Lost: s.rules.Backups.LostVersions.LostUpTo(), Policy: s.Policy, Lazy: s.Lazy, Folds: s.foldsNames(root),
 		Seen: dryrun.Vector(s.meta.Seen), Horizon: dryrun.Vector(s.meta.Horizon), Members: make(map[string]dryrun.Vector),
-		GitSeen: make(map[string]dryrun.Vector), Moves: true,
+		GitSeen: make(map[string]dryrun.Vector), Moves: true, Unfinished: s.unfinished,
 		Patterns:  []byte(strings.Join(slices.Concat(s.Folder.Rules.OwnPatterns(), s.Exclude), "\n")),
 		Selection: dryrun.MarksOf(s.Folder.Rules.Selection()),
 	}}
