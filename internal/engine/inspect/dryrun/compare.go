@@ -201,6 +201,7 @@ func (p *pass) predictAll() {
 	for _, s := range p.sides {
 		p.findClashes(s)
 		p.markNewRules(s)
+		p.markDeletions(s)
 	}
 	p.markRepositories()
 	p.markDirectories()

@@ -189,6 +189,10 @@ func TestCompare(t *testing.T) {
 			[]Item{{Path: "d", Entry: oldDir, Found: dir}, held(deleted("d/f", 2), HeldLocal)},
 			Header{Mode: "receive"}, "unknown d, held d/f there",
 		},
+		"a file may be renamed over a held one": {
+			[]Item{deleted("f", 1), edited("g", 1, "a")}, []Item{unchanged("f"), held(edited("g", 2, "b"), HeldBurst)},
+			Header{}, "unknown f, held g there",
+		},
 		"changes that are still to be recovered": {
 			[]Item{created("d", 1, dir), created("d/f", 1, file("a")), created("g", 1, file("a"))}, nil,
 			Header{Node: &Node{Unfinished: [][]byte{[]byte("d")}}}, "unknown d, unknown d/f, send g",

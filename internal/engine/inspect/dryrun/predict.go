@@ -16,13 +16,15 @@ import (
 func (p *pass) predict(r *row) {
 	_ = p.sides[0].resolve(r) || p.sides[1].resolve(r)
 	for _, s := range p.sides {
-		me := &r.at[s.index]
+		me, other := &r.at[s.index], &r.at[s.peer.index]
 		if f, ok := s.incoming(r); ok {
 			s.take(r, f)
 		}
 		switch {
 		case me.Edited && me.Found != nil && me.Held == "" && s.obstacleAbove(r, true) != "": // it may wait for that
 			r.markUnknown(belowHeld)
+		case me.copies && !other.Entry.Live() && !other.Edited && s.peer.isRestored():
+			r.markUnknown(afterRestore) // the peer has renamed it, and the pass does not always keep a copy
 		case me.replaced:
 		case me.Entry.Live() && (me.Lacking || me.Held == HeldUndo):
 			s.take(r, s.facts(r, reconcile.Incoming{Entry: me.Entry, Own: true}))

@@ -23,6 +23,7 @@ const (
 	mayGetCopies = "both sides have changed this git repository, so its refs may get conflict copies"
 	byContent    = "it is outdated or damaged, and is restored only if another path has its synced content"
 	byRename     = "it is part of a rename that meets other changes"
+	byHeldTarget = "it may have been renamed over a file whose change is held, and is then deleted later"
 	byRecovery   = "one side exited before it had saved a change here, which the sync first recovers"
 )
 
@@ -67,6 +68,21 @@ func (p *pass) markNewRules(s *side) {
 			if a != nil && isSynced && s.rules.Ignored(r.path, isDir(a)) != later.Ignored(r.path, isDir(a)) {
 				r.markUnknown(byNewRules)
 			}
+		}
+	}
+}
+
+// markDeletions marks the files that s would delete, if the peer has a new file for a path that needs approval there.
+// The two names of a rename are applied together, and a listing does not show which changes belong together.
+func (p *pass) markDeletions(s *side) {
+	waits := slices.ContainsFunc(p.rows, func(r *row) bool {
+		me, theirs := &r.at[s.index], r.at[s.peer.index].Entry
+		isNew := isFile(attributesOf(theirs)) && !me.Synced.Covers(theirs.Version.Vector)
+		return isNew && me.Held.fact() == reconcile.HeldForApproval
+	})
+	for _, r := range p.rows {
+		if me := &r.at[s.index]; waits && isFile(me.Found) && me.replaced && me.after == nil {
+			r.markUnknown(byHeldTarget)
 		}
 	}
 }
