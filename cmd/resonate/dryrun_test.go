@@ -40,6 +40,8 @@ func TestDryRunListsThePass(t *testing.T) {
 		200133, // a .DS_Store file is written into a directory that the peer has deleted
 		500031, // a directory with an unselected one in it is renamed
 		500083, // a held deletion meets a directory that was deleted and is made again
+		500423, // a file arrives below a held directory that has replaced a file
+		500499, // a file replaces a directory in which something is set aside
 		500679, // a file is renamed over one whose change is held
 		500859, // a folder is restored after a pass; on a busy machine, its node has not saved that pass
 		500903, // a held directory has the name of a file that a restored peer deletes late

@@ -128,7 +128,8 @@ func (p *pass) markDirectories() {
 			if r.keeps && isDir(me.Found) && !isDir(me.after) {
 				r.markUnknown(inDeletedDir)
 			}
-			if top := r.replacedAbove(i); top != nil && me.Held != "" && me.Found != nil { // it may become one copy
+			isHeld, arrives := me.Held != "" && me.Found != nil, me.Found == nil && me.after != nil
+			if top := r.replacedAbove(i); top != nil && (isHeld || arrives) { // it may become one copy, or wait
 				r.markUnknown(inDeletedDir)
 				top.markUnknown(inDeletedDir)
 			}
@@ -139,7 +140,7 @@ func (p *pass) markDirectories() {
 			mayStay := (r.unknown != "" || me.blocked != "") && isDir(dir.at[i].Found)
 			staysSynced := me.Entry.Live() && r.at[1-i].Entry.Live() // perhaps on neither disk
 			isBelowFile := staysSynced && isFile(dir.at[i].after) && dir.at[i].Held == ""
-			if me.after != nil || me.Held == HeldUndo || mayStay || isBelowFile {
+			if me.after != nil || me.Aside || me.Held == HeldUndo || mayStay || isBelowFile {
 				dir.markUnknown(inDeletedDir)
 				if rules := p.byPath[merkle.Join(dir.path, ignore.Name)]; rules != nil {
 					rules.markUnknown(inDeletedDir) // it may stay for what it ignores
