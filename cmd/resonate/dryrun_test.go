@@ -45,7 +45,6 @@ func TestDryRunListsThePass(t *testing.T) {
 		500679, // a file is renamed over one whose change is held
 		500859, // a folder is restored after a pass; on a busy machine, its node has not saved that pass
 		500903, // a held directory has the name of a file that a restored peer deletes late
-		500919, // a file replaces a directory whose synced content is on neither disk
 	} {
 		dryRunsFrom(t, seed, 1)
 	}
@@ -55,6 +54,7 @@ func TestDryRunListsMorePasses(t *testing.T) {
 	level.E2E(t)
 	t.Parallel()
 	dryRunsFrom(t, level.Seed(t)+1000, 9)
+	dryRunsFrom(t, 500919, 1) // A file replaces a directory whose synced content is on neither disk. It takes a minute.
 }
 
 func TestDryRunListsNewPasses(t *testing.T) {
